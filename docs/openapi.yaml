@@ -251,6 +251,7 @@ paths:
             those runs, too.
           schema: {type: boolean, default: false}
         - {name: rows, in: query, description: "Each record is the array [offset, epoch, time, content], where content is the member event of the RAW event. Older nodes ignore this.", schema: {type: boolean, default: false}}
+        - {name: joined, in: query, description: "With rows: a begin that has at most until and clock is left out if its outcome is the next record of the page and of the epoch. That row gets a fifth element, the ms since the begin. Older nodes ignore this.", schema: {type: boolean, default: false}}
         - {name: retried, in: query, description: "The host can continue a failed run. Without this, earlier=true answers 409 not_retryable for a retry.", schema: {type: boolean, default: false}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/MinOffset"
@@ -264,7 +265,7 @@ paths:
                 type: object
                 required: [records, next, tail]
                 properties:
-                  records: {type: array, items: {oneOf: [{$ref: "#/components/schemas/Envelope"}, {type: array, minItems: 4, maxItems: 4, items: {nullable: true}}]}}
+                  records: {type: array, items: {oneOf: [{$ref: "#/components/schemas/Envelope"}, {type: array, minItems: 4, maxItems: 5, items: {nullable: true}}]}}
                   next: {$ref: "#/components/schemas/Number"}
                   tail: {$ref: "#/components/schemas/Number"}
                   earlier: {type: array, items: {$ref: "#/components/schemas/EarlierStep"}}
@@ -734,6 +735,7 @@ paths:
         stops can repeat its last claim with max 0, and release what it gets.
       parameters:
         - {name: instance, in: query, description: A random id of the host's process. It does not get the runs that it has given back., schema: {$ref: "#/components/schemas/Id"}}
+        - {name: messageBytes, in: query, description: "A run comes without messages if those before its input have more than about this many bytes. The host reads its transcript with known instead.", schema: {type: integer, minimum: 0, maximum: 8388608}}
         - {name: leaves, in: query, description: "With max 0: this instance takes no more runs. Its other claims end, and the wake for the next ready run is sent at once.", schema: {type: boolean, default: false}}
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"strconv"
 
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -27,9 +25,9 @@ func (api *API) getStepRecords(c *gin.Context) error {
 	q := request.NewQuery(c.Request)
 	from, limit, fresh := cursorOf(q), PageLimit(q), replica.FreshnessOf(q)
 	withEarlier, withRetried := q.Flag("earlier", false) && from == 0, q.Flag("retried", false)
-	appendRecord := AppendEnvelope
-	if q.Flag("rows", false) {
-		appendRecord = appendRow
+	rows, joined := q.Flag("rows", false), q.Flag("joined", false)
+	if joined && !rows {
+		q.Fail("joined", "needs rows=true")
 	}
 	if q.Err != nil {
 		return q.Err
@@ -44,11 +42,12 @@ func (api *API) getStepRecords(c *gin.Context) error {
 			return err
 		})
 		b = append(b, `{"records":[`...)
-		for i := range page.Records {
-			if i > 0 {
-				b = append(b, ',')
+		for left, comma := page.Records, ""; len(left) > 0; comma = "," {
+			if b = append(b, comma...); rows {
+				b, left = appendRow(b, left, joined)
+			} else {
+				b, left = AppendEnvelope(b, &left[0]), left[1:]
 			}
-			b = appendRecord(b, &page.Records[i])
 		}
 		b = response.AppendOffset(append(b, `],"next":`...), page.Next)
 		b = response.AppendOffset(append(b, `,"tail":`...), page.Tail)
@@ -57,22 +56,6 @@ func (api *API) getStepRecords(c *gin.Context) error {
 		}
 		return append(b, '}'), err
 	})
-}
-
-// appendRow appends a step record as [offset,epoch,time,content]. That has half the bytes of an envelope, and parsing the records
-// is the largest part of a replay.
-func appendRow(b []byte, r *event.Record) []byte {
-	content := []byte("null")
-	members := scan.Members(r.Raw)
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
-		if string(scan.Text(name)) == "event" {
-			content = value
-		}
-	}
-	b = response.AppendOffset(append(b, '['), r.Offset)
-	b = strconv.AppendUint(append(b, ','), uint64(r.Epoch), 10)
-	b = strconv.AppendInt(append(b, ','), int64(r.Time), 10)
-	return append(append(append(b, ','), content...), ']')
 }
 
 // appendPast appends the members that say what a run continues from other runs.

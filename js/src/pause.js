@@ -50,12 +50,16 @@ export async function settlesWithin(promise, ms) {
 
 const { setImmediate, MessageChannel } = /** @type {any} */ (globalThis);
 
+/** The number of callbacks that wait in `afterTurn`. */
+let waiting = 0;
+
 /**
  * afterTurn calls a function when all reactions to promises have run. It avoids `setTimeout`, which waits 1 to 4 ms.
  * @param {() => void} callback
  */
 export function afterTurn(callback) {
-  if (setImmediate || !MessageChannel) return void (setImmediate ?? setTimeout)(callback);
+  if (setImmediate) return void (waiting++, setImmediate(() => (waiting--, callback())));
+  if (!MessageChannel) return void setTimeout(callback);
   const { port1, port2 } = new MessageChannel();
   port1.onmessage = () => {
     port1.close();
@@ -69,3 +73,26 @@ export function afterTurn(callback) {
  * @returns {Promise<void>}
  */
 export const turn = () => new Promise(afterTurn);
+
+/** So many turns share one round of the event loop. Then timers and the network have theirs. */
+const turnsInRound = 32;
+
+/**
+ * quickTurns returns `afterTurn` for one callback that needs many turns, one after the other. A round of the event loop costs more
+ * than a stored result. Node runs all reactions between two immediates of a round, so this asks for several in advance.
+ * @param {() => void} callback
+ */
+export function quickTurns(callback) {
+  let spare = 0, isDue = false;
+  const fire = () => {
+    spare--;
+    if (!isDue) return;
+    isDue = false;
+    callback();
+  };
+  return () => {
+    if (!setImmediate || (spare > 0 && waiting > 0)) return afterTurn(callback); // it must overtake no other callback
+    isDue = true;
+    if (spare === 0) for (; spare < turnsInRound; spare++) setImmediate(fire);
+  };
+}

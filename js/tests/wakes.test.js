@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../index.js";
+import { turn } from "../src/pause.js";
+import { Past } from "../src/steps/past.js";
 import { checkReplay } from "../src/steps/slow-replays.js";
 import { blocksOf } from "./manual.js";
 import { startCluster, until } from "./stage.js";
@@ -120,5 +122,36 @@ describe("a long run", { concurrency: true }, () => {
     await until("the last message", () => heard.length >= 108);
     assert.deepEqual(heard.toSorted((a, b) => a - b), Array.from({ length: sent }, (_, n) => n));
     assert.deepEqual(heard.slice(101), [101, 102, 103, 104, 105, 106, 107]);
+  });
+});
+
+describe("a long replay", () => {
+  it("gives reactions, ticks and earlier turns their time before each result, and does not block the event loop", async (t) => {
+    const log = clientOf(t), threadId = crypto.randomUUID(), { runId } = await log.ask({}, { threadId });
+    const tick = () => new Promise((resolve) => process.nextTick(resolve));
+    void log.serve(async (run) => {
+      let reactions = 0, late = 0, hasYielded = false;
+      for (let round = 1; round <= 60; round++) {
+        if (round === 20) setImmediate(() => (hasYielded = true));
+        void (round === 10 ? turn() : tick().then(tick).then(tick)).then(() => reactions++);
+        await run.step("work", () => {});
+        if (reactions !== round) late++;
+      }
+      const seen = { late, hasYielded };
+      await run.inbox("mail", { waitMs: Infinity });
+      return seen;
+    }, { prefix: threadId, result: true });
+    await until("the release", async () => (await log.run(runId))?.wait?.for === "message");
+    await log.ask({}, { threadId, onBusy: "enqueue" });
+    assert.deepEqual(await log.result(runId), { late: 0, hasYielded: true });
+  });
+
+  it("takes a joined row as a begin and an outcome", () => {
+    const [apart, joined] = [[{ record: { begin: "a#1" } }, { record: { step: "a#1" } }], [{ record: { step: "a#1" }, joined: true }]].map((rows) => {
+      const past = new Past();
+      for (const row of [...rows, { record: { cancelled: "a#1" } }]) past.add({ ...row, epoch: 1, time: 0 });
+      return [past.attemptsOf("a#1"), past.isCutOff("a#1"), past.records, past.recordsIn("").map(({ record }) => record)];
+    });
+    assert.deepEqual(joined, apart);
   });
 });

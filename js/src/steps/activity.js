@@ -1,5 +1,6 @@
 import { RunlogError } from "../error.js";
 import { turn } from "../pause.js";
+import { Count } from "./count.js";
 
 /**
  * @typedef {import("./waits.js").Wait} Wait
@@ -25,6 +26,8 @@ export class Activity {
   #clock;
   /** The steps that were called, have no result, and are not in `waits`. @type {Set<Work>} */
   #busy = new Set();
+  /** Those that have a stored result are only counted. */
+  replaying = new Count();
   /** @type {Map<Task, Wait>} */
   #waits = new Map();
   /** Whether a drain has kept a step from starting. */
@@ -68,23 +71,28 @@ export class Activity {
    * @param {() => Promise<T>} work
    */
   async during(step, work) {
-    this.begin(step);
+    this.#busy.add(step);
+    this.#resultAt = -Infinity;
     try {
       return await work();
     } finally {
-      this.end(step);
+      this.#busy.delete(step);
+      this.#gotResult();
     }
   }
 
-  /** @param {Work} step */
-  begin(step) {
-    this.#busy.add(step);
+  /** beginReplay counts a step with a stored result as busy, until `endReplay`. */
+  beginReplay() {
+    this.replaying.up();
     this.#resultAt = -Infinity;
   }
 
-  /** @param {Work} step */
-  end(step) {
-    this.#busy.delete(step);
+  endReplay() {
+    this.replaying.down();
+    this.#gotResult();
+  }
+
+  #gotResult() {
     this.#resultAt = this.#progressAt = performance.now();
     this.review();
   }
@@ -136,6 +144,7 @@ export class Activity {
 
   /** onlyWaits reports whether each function that runs has a wait inside it. */
   #onlyWaits() {
+    if (this.replaying.size > 0) return false;
     if (this.#busy.size === 0) return this.#waits.size > 0 || this.#refused;
     const waiting = new Set();
     for (const { scope } of this.#waits.keys()) for (let { outer } = scope; outer; outer = outer.parent.outer) waiting.add(outer.name);

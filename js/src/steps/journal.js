@@ -118,10 +118,11 @@ export class Journal {
 
   /** @param {(failure: import("../error.js").RunlogError) => boolean} repeat */
   async #readRecords(repeat) {
-    const { runId, signal, tail } = this.#hold;
+    const { runId, signal, tail, test } = this.#hold;
+    const joined = !test?.onlyReads; // `tail` can lie between a begin and its outcome
     const pages = [];
     do {
-      const path = runPath(runId, `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true&retried=true"}&limit=10000&rows=true&consistency=linearizable`);
+      const path = runPath(runId, `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true&retried=true"}&limit=10000&rows=true&joined=${joined}&consistency=linearizable`);
       pages.push(/** @type {any} */ (await this.#nodes.json(path, { signal, repeat, patienceMs: Infinity })));
       if (pages.length === 1) this.answeredAt = performance.now();
     } while (pages.at(-1).next < pages.at(-1).tail);
@@ -148,13 +149,13 @@ export class Journal {
 
   /** @param {any[]} row */
   #take(row) {
-    const offset = row[0], epoch = row[1], time = row[2], record = row[3] ?? {};
+    const offset = row[0], epoch = row[1], record = row[3] ?? {}, joined = row.length > 4, time = joined ? row[2] - row[4] : row[2];
     if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return; // the run's host goes on, and the events are read up to `tail`
     this.addUsage(record.usage);
     if (record.told && typeof record.instructions === "string") this.told.add(record.digest);
     if (record.cutOff === true) this.cutOffs++;
     if (record.released === true) this.#excused++;
-    else if (!this.past.add({ record, epoch, time })) return;
+    else if (!this.past.add({ record, epoch, time, joined })) return;
     this.hasRecords = true;
     if (typeof record.step !== "string") return;
     for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--) this.#referring.set(offset - back, record);

@@ -1,6 +1,6 @@
 // The order in which the code of one scope has called steps and got their results. A new host repeats it.
 import { RunlogError } from "../error.js";
-import { afterTurn, turn } from "../pause.js";
+import { afterTurn, quickTurns, turn } from "../pause.js";
 
 /**
  * @typedef {Object} Stored a step record of the scope
@@ -22,6 +22,8 @@ import { afterTurn, turn } from "../pause.js";
 const graceMs = 10_000;
 /** The same in a test, where somebody waits for the verdict. */
 const testGraceMs = 2000;
+/** A shorter replay would leave most of its quick turns unused. */
+const manyEntries = 32;
 
 /** @param {string} name */
 const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
@@ -53,6 +55,8 @@ export class Order {
   #pausing = false;
   /** The time limit for the next call. @type {ReturnType<typeof setTimeout> | undefined} */
   #limit;
+  /** @type {(() => void) | undefined} */
+  #quickTurn;
 
   /**
    * @param {Stored[]} records
@@ -221,7 +225,8 @@ export class Order {
       const { isCall, step } = this.#entries[this.#at];
       if (!isCall) {
         this.#pausing = true;
-        return afterTurn(this.#handOver);
+        const isAlone = this.#open === 1 && step.called && step.at === this.#at - 1;
+        return isAlone && this.#entries.length > manyEntries ? (this.#quickTurn ??= quickTurns(this.#handOver))() : afterTurn(this.#handOver);
       }
       if (!step.called && !this.#isOptional(step)) return this.#expect(step);
       if (this.#limit) clearTimeout(this.#limit);

@@ -21,8 +21,9 @@ import { typesKey } from "./values.js";
  * @property {boolean} [retried] it is from a run that this one retries. The journal adds this
  * @property {import("./ending.js").Note[]} [notes] what the step has added to the end of the run
  * @property {import("./context.js").Changed} [context] what the step has changed in the context of its framework
- * @typedef {import("./order.js").Stored & { record: any, optional?: boolean }} Stored `optional`: the step began after a failure that a retry
- * tries again, so the agent need not call it. Its outcome has no place in the order
+ * @typedef {import("./order.js").Stored & { record: any, optional?: boolean, joined?: boolean }} Stored `optional`: the step began after a failure that a retry
+ * tries again, so the agent need not call it. Its outcome has no place in the order. `joined`: the outcome also stands for the begin
+ * directly before it, and has its time
  * @typedef {import("./earlier.js").EarlierStep} EarlierStep
  * @typedef {Object} Known what the records say about one step
  * @property {number} attempts
@@ -64,6 +65,7 @@ export class Past {
     }
     if (record.step === name) {
       step.finished = record;
+      if (stored.joined) step.attempts++;
     } else {
       step.attempts++;
       step.isCutOff = true;
@@ -101,7 +103,7 @@ export class Past {
 
   /** All records about steps, also those that have no place in the order. @returns {Array<{ begin?: string, step?: string }>} */
   get records() {
-    return this.#all.map(({ record }) => record);
+    return this.#all.flatMap(apart).map(({ record }) => record);
   }
 
   /** @param {string} name */
@@ -149,7 +151,7 @@ export class Past {
    */
   recordsIn(prefix) {
     const records = this.#scopes.get(prefix) ?? [];
-    return this.#cancelled.size === 0 ? records : records.filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
+    return this.#cancelled.size === 0 ? records : records.flatMap(apart).filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
   }
 
   /**
@@ -181,6 +183,9 @@ export class Past {
     return past;
   }
 }
+
+/** apart returns the one or two records for which a row stands. @param {Stored} stored @returns {Stored[]} */
+const apart = (stored) => (stored.joined ? [{ ...stored, record: { begin: stored.record.step } }, stored] : [stored]);
 
 /** @param {any} record */
 const nameIn = (record) => record.cancelled ?? record.retry ?? record.step ?? record.begin;

@@ -1,5 +1,6 @@
 import { turn } from "../pause.js";
 import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./arguments.js";
+import { Count } from "./count.js";
 import { StepInterrupted } from "./errors.js";
 import { Races } from "./races.js";
 import { Refusals } from "./refusals.js";
@@ -112,6 +113,8 @@ export class Scope {
   ended;
   /** The steps of this scope that were called and have not ended. @type {Set<Promise<unknown>>} */
   running = new Set();
+  /** Those that have a stored result are only counted. */
+  replaying = new Count();
   races = new Races();
   refusals = new Refusals();
   /** Ends the code of this scope with an exception that one of its callbacks has thrown. @type {(error: unknown) => void} */
@@ -176,8 +179,9 @@ export class Scope {
    * called only on a later host
    * @returns {Promise<T>}
    */
-  step(name, work, { repeat = true, doubtful, watch = this.outer?.watch, ...options } = {}) {
-    return this.#steps.perform({ scope: this, name: this.#number(name, doubtful), doubtful, work, repeat, watch, ...options });
+  step(name, work, options = {}) {
+    const { repeat = true, doubtful, watch = this.outer?.watch } = options;
+    return this.#steps.perform({ scope: this, name: this.#number(name, doubtful), work, ...options, repeat, watch });
   }
 
   /**
@@ -212,7 +216,7 @@ export class Scope {
 
   /** stepsEnded resolves when no step of this scope runs. */
   async stepsEnded() {
-    while (this.running.size > 0) await Promise.all(this.running);
+    while (this.running.size + this.replaying.size > 0) await Promise.all([...this.running, this.replaying.zero()]);
   }
 
   /** retract ends this scope before a retry. It resolves when its steps have ended, and takes their notes back. */
@@ -328,7 +332,7 @@ export class Scope {
    */
   forUsers(doubtful) {
     return {
-      step: (name, fn, options) => this.step(name, workOf("step", "a name", name, fn), { doubtful, ...stepOptionsOf("step", options) }),
+      step: (name, fn, options) => this.step(name, workOf("step", "a name", name, fn), options === undefined && !doubtful ? undefined : { doubtful, ...stepOptionsOf("step", options) }),
       tool: (callId, fn, options) => {
         const result = this.tool(callId, workOf("tool", "the id of a call", callId, fn), { doubtful, ...stepOptionsOf("tool", options) })
           .catch((error) => (error instanceof StepInterrupted ? error.message : Promise.reject(error)));

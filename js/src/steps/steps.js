@@ -313,7 +313,7 @@ export class Steps {
       await this.#ready;
       if (returned) await this.#root.order.replayed().catch(() => {});
       await turn(); // the code that has got the last stored result may call the next step
-      if (this.#running.size > 0) await this.#stepsEnded();
+      if (this.#hasRunning) await this.#stepsEnded();
       await this.#outbox.drained();
       this.#path.signal.throwIfAborted(); // also if the agent has caught it
     } finally {
@@ -342,6 +342,10 @@ export class Steps {
     return this.#outbox.drained();
   }
 
+  get #hasRunning() {
+    return this.#running.size + this.#activity.replaying.size > 0;
+  }
+
   /** stepsEnded waits for the steps that the agent has left behind, and for those that follow from them. */
   async #stepsEnded() {
     /** @type {Set<string | undefined>} */
@@ -350,8 +354,8 @@ export class Steps {
       const names = [...this.#running.values()].filter((name) => !named.has(name) && named.add(name));
       if (names.length > 0) console.warn(`runlog: the agent of run ${this.runId} has ended, but the run still waits for the step ${names.join(", ")}. Give it a timeoutMs.`);
     }, warnAfterMs);
-    while (this.#running.size > 0) {
-      await Promise.all(this.#running.keys());
+    while (this.#hasRunning) {
+      await Promise.all([...this.#running.keys(), this.#activity.replaying.zero()]);
       await pause(0); // the code that awaits a step may call the next one
     }
     clearInterval(timer);
@@ -400,14 +404,17 @@ export class Steps {
    */
   #replay(task, record) {
     task.scope.order.call(task.name, task.streams);
-    this.#activity.begin(task);
+    task.scope.replaying.up();
+    this.#activity.beginReplay();
+    /** @type {Promise<unknown>} */
     const outcome = new Promise((resolve, reject) => this.#performer.replay(task, record, (isFailure, value) => {
-      this.#activity.end(task);
+      if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
       this.#sharedNames.gotResult();
       ended();
       (isFailure ? reject : resolve)(value);
+      task.scope.replaying.down();
+      this.#activity.endReplay();
     }));
-    void this.track(outcome, task);
     const ended = task.scope.races.watch(task, outcome);
     return outcome;
   }

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 import runlog
+from runlog._cluster._nodes import Nodes
 from stage import DAY, Stage, until
 
 
@@ -86,3 +87,36 @@ async def test_a_replay_lets_other_tasks_react_before_the_next_result(stage: Sta
         return seen
 
     assert (await stage.twice(agent)).result == ["reaction", "result"] * 3
+
+
+async def test_a_long_replay_does_not_block_timers(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> bool:
+        fired = asyncio.Event()
+        for number in range(40):
+            await run.sleep("pause", 0)
+            if number == 3:
+                asyncio.get_running_loop().call_later(0, fired.set)
+        return fired.is_set()
+
+    assert (await stage.twice(agent)).result is True
+
+
+async def test_a_host_reads_only_what_is_new_in_a_long_thread(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    send, downloads = Nodes.send, []
+
+    async def counting(*arguments: Any, **options: Any) -> Any:
+        answer = await send(*arguments, **options)
+        downloads.append("long " * 100 in str(answer))
+        return answer
+
+    async def agent(run: runlog.Run) -> list[str]:
+        return [message.pop("content")[:4] for message in run.messages]  # the copy must not change
+
+    monkeypatch.setattr(Nodes, "send", counting)
+    async with stage.serving(agent, result=True):
+        await stage.log.result(first := await stage.ask("long " * 30_000))
+        await stage.log.result(await stage.ask("two"))
+        downloads.clear()
+        assert await stage.log.result(await stage.ask("more")) == ["long", "two", "more"]
+        assert await stage.log.result(await stage.ask("edit", parent_run_id=first)) == ["long", "edit"]
+    assert not any(downloads)

@@ -9,13 +9,8 @@ from typing import Literal, NamedTuple
 
 from .._events import Json
 
-
-class Timed(NamedTuple):
-    """The content of a step record, and when it was stored."""
-
-    record: Json
-    epoch: int = 0
-    milliseconds: int = 0
+Timed = tuple[Json, int, int]
+"""The content of a step record, and the epoch and the millisecond in which it was stored."""
 
 
 class Entry(NamedTuple):

@@ -78,7 +78,7 @@ class Journal:
             if stored.get("optional"):
                 self.begins.pop(name, None)
             else:
-                self.scopes[scope_of(name)].append(Timed(record))
+                self.scopes[scope_of(name)].append((record, 0, 0))
         self.failures.clear()
         self.retried_calls = {*read.retried_calls}
         self._first_starts = dict.fromkeys(read.retried_calls, -1) | self._first_starts
@@ -163,7 +163,7 @@ class Journal:
             if "begin" in record or (step != name and step not in finished_here):
                 self.note_record(record)
                 if step != name:
-                    inner[scope_of(step)].append(Timed(record))
+                    inner[scope_of(step)].append((record, 0, 0))
         for prefix, records in inner.items():
             self.scopes[prefix][:0] = records
 
@@ -223,7 +223,7 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
         if "told" in record and "instructions" in record:
             journal.told.add(str(record.get("digest")))
         if name := journal.note_record(record, offset):
-            journal.scopes[scope_of(name)].append(Timed(record, its_epoch, time))
+            journal.scopes[scope_of(name)].append((record, its_epoch, time))
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
             journal.takeovers, last_result = epoch - its_epoch, offset
             journal.cut_offs = 0
@@ -274,7 +274,7 @@ def _without_graphs(records: list[Timed]) -> list[Timed]:
     """
     if not any("graph" in record or name_of(record).startswith("%graph") for record, _, _ in records):
         return records
-    return [timed for timed in records if not name_of(timed.record).startswith(("%graph", "tool:"))]
+    return [timed for timed in records if not name_of(timed[0]).startswith(("%graph", "tool:"))]
 
 
 def _note_open(withdrawals: dict[tuple[str, str], Json], event: Json) -> None:

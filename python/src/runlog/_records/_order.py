@@ -14,6 +14,7 @@ GRACE = 10.0
 
 _HURRIED_GRACE = 2.0
 _TURNS = 20  # asyncio cannot tell when code has reacted to a result. Each task, gather or wait between adds up to 3
+_RESULTS_IN_TURN = 32  # a task that is alone gets so many stored results. Then timers and the network have a turn
 _MAX_DUE = 32  # so many callbacks of an event loop are worth a look
 
 
@@ -113,6 +114,7 @@ class Order(ByName):
         self._replaying, self._pausing = bool(entries), False
         self._waiting: dict[object, asyncio.Future[None]] = {}
         self._limit: asyncio.TimerHandle | None = None
+        self._taker: object = None  # the task that has last waited in `_take_next`
         self.on_replayed: Callable[[], None] = lambda: None
         """Is called when this host has caught up with the earlier ones."""
 
@@ -181,11 +183,15 @@ class Order(ByName):
         return bool(self._entries) and self._entries[0].kind == "result" and self._entries[0].name == name
 
     async def _take_next(self) -> bool:
-        """Gives the next result to the caller after one turn, unless other code still has something to do."""
+        """Gives the next result to the caller after at most one turn, unless other code still has something to do."""
+        loop, task = asyncio.get_running_loop(), asyncio.current_task()
         self._pausing = True
         try:
-            await asyncio.sleep(0)
-            if self._verdict.error or _has_work(asyncio.get_running_loop()):
+            # Another task can be an eager one, whose creator goes on at its first turn.
+            if task is not self._taker or self._seen % _RESULTS_IN_TURN == 0 or _has_work(loop):
+                self._taker = task
+                await asyncio.sleep(0)
+            if self._verdict.error or _has_work(loop):
                 return False
             self._pass_result()
             return True
