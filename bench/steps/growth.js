@@ -1,0 +1,120 @@
+// The costs that grow with a run or a thread: `node growth.js COMMIT BINARY PACKAGES [NAMES]`. The script growth starts it.
+// Each version has one node, a host and a client. What is compared takes turns, so that other load disturbs it equally.
+import { randomBytes } from "node:crypto";
+import { readFileSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Lab, freePort, request, whenReady } from "./lab.js";
+import { quantile } from "./load.js";
+
+/** @typedef {Awaited<ReturnType<typeof start>>} System */
+/** @typedef {import("../../js/index.js").Runlog} Runlog */
+/** One row of the table for each member, with a figure for each version. @typedef {Record<string, number[]>} Rows */
+
+const [commit, earlierBinary, earlierRoot, only = "wakes,turns,children,thanks"] = process.argv.slice(2);
+const versions = [{ binary: earlierBinary, root: earlierRoot }, { binary: String(process.env.RUNLOG_BINARY), root: join(import.meta.dirname, "../..") }];
+
+/** @param {Lab} lab @param {{ binary: string, root: string }} version @param {string} language of the host */
+async function start(lab, { binary, root }, language) {
+  const [raft, http] = [freePort(), freePort()].map((port) => `127.0.0.1:${port}`), url = `http://${http}`, js = join(root, "js/index.js");
+  const node = lab.start(binary, ["serve", "--id", "n1", "--data", http, "--raft", raft, "--http", http, "--bootstrap", `n1=${raft}@${http}`]);
+  await whenReady(() => request(`${url}/readyz`));
+  const env = { ...process.env, PYTHONPATH: join(root, "python/src") };
+  const host = language === "Python" ? lab.start(String(process.env.PYTHON), [join(import.meta.dirname, "hosts/growth_host.py"), url], { env }) : lab.startHost("growth.js", js, url);
+  /** @type {typeof import("../../js/index.js")} */
+  const { runlog } = await import(js);
+  return { node, host, url, runlog, log: runlog(url) };
+}
+
+/** Returns the ms of CPU that a process uses during some work. The ticks of `cpuMs` are too long for that. @param {{ pid?: number }} child @param {() => Promise<unknown>} work */
+async function cpuDuring({ pid }, work) {
+  const read = () => readdirSync(`/proc/${pid}/task`).reduce((ns, task) => ns + parseInt(readFileSync(`/proc/${pid}/task/${task}/schedstat`, "utf8")), 0);
+  const before = read();
+  await work();
+  return (read() - before) / 1e6;
+}
+
+/** Returns the median of each measurement. @param {number} rounds @param {Array<() => Promise<number>>} measurements */
+async function inTurns(rounds, measurements) {
+  const figures = measurements.map(() => /** @type {number[]} */ ([]));
+  for (let round = 0; round < rounds; round++) for (const [i, measure] of measurements.entries()) figures[i].push(await measure());
+  return figures.map((all) => quantile(all, 0.5));
+}
+
+/** Waits until a host after an epoch has released the long run, and returns its epoch. @param {Runlog} log */
+async function released(log, epoch = 0) {
+  for (; ; await sleep(50)) {
+    const run = await log.run("long");
+    if (!run || run.ended) throw new Error("the long run has ended");
+    if (run.epoch > epoch && run.wait?.for === "message") return run.epoch;
+  }
+}
+
+/** A page asks, follows the answer, and reads the conversation. @param {Runlog} log @param {string} threadId @param {any} content */
+async function turn(log, threadId, content = randomBytes(100).toString("hex")) {
+  const { runId } = await log.ask({ messages: [{ id: crypto.randomUUID(), role: "user", content }] }, { threadId });
+  for await (const { event } of log.tail(runId)) if (event.type === "RUN_ERROR") throw new Error(JSON.stringify(event));
+  await log.history(threadId);
+}
+
+/** @type {Record<string, (systems: System[]) => Promise<Rows>>} */
+const measurements = {
+  async wakes(systems) {
+    await Promise.all(systems.map(({ log }) => log.ask({ rounds: 5000 }, { runId: "long", threadId: "long" }).then(() => released(log))));
+    const wakes = systems.map(({ log, host }) => async () => {
+      const epoch = await released(log);
+      return cpuDuring(host, () => log.ask({}, { threadId: "long", onBusy: "enqueue" }).then(() => released(log, epoch)));
+    });
+    return { "ms of the host's CPU for a wake after 5,000 rounds: its first three": await inTurns(3, wakes), "the same: its next 21": await inTurns(21, wakes) };
+  },
+
+  async turns(systems) {
+    const lengths = [100, 1000], around = 20;
+    await Promise.all(systems.map(async ({ log }) => {
+      for (const length of lengths) for (let n = 0; n < length - around; n++) await turn(log, `t${length}`);
+    }));
+    const ms = await inTurns(2 * around, lengths.flatMap((length) => systems.map(({ log, node }) => () => cpuDuring(node, () => turn(log, `t${length}`)))));
+    return { "ms of the node's CPU for turn 100": ms.slice(0, 2), "the same: turn 1,000": ms.slice(2) };
+  },
+
+  async children(systems) {
+    for (const { log } of systems) void log.serve(() => sleep(20), { agent: "child", concurrency: 1 });
+    const each = (/** @type {number} */ children) => Promise.all(systems.map(async ({ log, host }) =>
+      (await cpuDuring(host, async () => log.result((await log.ask({ children })).runId))) / children));
+    await each(100); // for the compiler
+    return { "ms of the host's CPU for each of 100 children": await each(100), "the same: 1,000 children": await each(1000) };
+  },
+
+  async thanks(systems) {
+    return { "kB that a page reads for a turn after four files of 5 MB": await inTurns(1, systems.map((system) => () => kilobytesOfThanks(system))) };
+  },
+};
+
+/** @param {System} system */
+async function kilobytesOfThanks({ runlog, url }) {
+  let bytes = 0;
+  const log = runlog(url, {
+    async fetch(...given) {
+      const response = await fetch(...given);
+      return new Response(response.body?.pipeThrough(new TransformStream({ transform: (chunk, out) => ((bytes += chunk.length), out.enqueue(chunk)) })), response);
+    },
+  });
+  for (let n = 0; n < 4; n++) await turn(log, "files", [{ type: "document", source: { type: "data", value: randomBytes(5e6).toString("base64"), mimeType: "application/pdf" } }]);
+  bytes = 0;
+  await turn(log, "files", "thanks");
+  return bytes / 1000;
+}
+
+const names = only.split(",");
+if (!names.every((name) => name in measurements)) throw new Error(`the measurements are ${Object.keys(measurements).join(", ")}`);
+console.log(`| | host | ${commit} | now | ratio |\n|---|---|---|---|---|`);
+for (const name of names) {
+  for (const language of name === "thanks" ? ["JavaScript"] : ["JavaScript", "Python"]) {
+    const lab = new Lab(name), systems = await Promise.all(versions.map((version) => start(lab, version, language)));
+    for (const [title, [before, now]] of Object.entries(await measurements[name](systems))) {
+      console.log(`| ${title} | ${language} | ${[before, now, before / now].map((figure) => figure.toFixed(1)).join(" | ")} |`);
+    }
+    await Promise.all(systems.map(({ log }) => log.close()));
+    await lab.close();
+  }
+}
