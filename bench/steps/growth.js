@@ -79,10 +79,13 @@ const measurements = {
 
   async children(systems) {
     for (const { log } of systems) void log.serve(() => sleep(20), { agent: "child", concurrency: 1 });
-    const each = (/** @type {number} */ children) => Promise.all(systems.map(async ({ log, host }) =>
-      (await cpuDuring(host, async () => log.result((await log.ask({ children })).runId))) / children));
+    const each = (/** @type {number} */ children, atOnce = children) => Promise.all(systems.map(async ({ log, host }) =>
+      (await cpuDuring(host, async () => log.result((await log.ask({ children, atOnce })).runId))) / children));
     await each(100); // for the compiler
-    return { "ms of the host's CPU for each of 100 children": await each(100), "the same: 1,000 children": await each(1000) };
+    return {
+      "ms of the host's CPU for each of 100 children that are called together": await each(100), "the same: 1,000 together": await each(1000),
+      "the same: 100 in a row": await each(100, 1), "the same: 1,000 in a row": await each(1000, 1),
+    };
   },
 
   async thanks(systems) {

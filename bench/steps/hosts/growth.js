@@ -5,8 +5,11 @@ import { randomBytes } from "node:crypto";
 const { runlog } = await import(process.argv[2]);
 
 await runlog(process.argv[3]).serve(async (run) => {
-  const { rounds, children } = run.input;
-  if (children) return void (await Promise.all(Array.from({ length: Number(children) }, () => run.call("child", {}, { agent: "child" }))));
+  const { rounds, children = 0, atOnce } = run.input;
+  for (let called = 0; called < Number(children); called += Number(atOnce)) {
+    await Promise.all(Array.from({ length: Number(atOnce) }, () => run.call("child", {}, { agent: "child" })));
+  }
+  if (children) return;
   if (!rounds) return run.step("model", (step) => step.text(randomBytes(500).toString("hex")));
   for (let round = 0; round < Number(rounds); round++) {
     await run.step("work", () => round);

@@ -20,7 +20,8 @@ async def talk(step: runlog.Step) -> None:
 async def agent(run: runlog.Run) -> None:
     """Answers one run."""
     if children := run.input.get("children"):
-        await asyncio.gather(*(run.call("child", {}, agent="child") for _ in range(children)))
+        for _ in range(0, children, at_once := run.input["atOnce"]):
+            await asyncio.gather(*(run.call("child", {}, agent="child") for _ in range(at_once)))
     elif rounds := run.input.get("rounds"):
         for _ in range(rounds):
             await run.step("work", work)
