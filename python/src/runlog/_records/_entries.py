@@ -3,7 +3,6 @@
 A scope is the agent, or the function of one step.
 """
 
-import itertools
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
@@ -37,22 +36,25 @@ def entries_of(records: Sequence[Timed]) -> list[Entry]:
     """Orders the records of a scope. A call or a cancel can be stored after results that the code had not seen yet."""
     names = [name_of(record) for record, _, _ in records]
     endings = _endings_of(records, names)
-    groups: list[list[Entry]] = [[]]  # each result, with what the code has done when it had seen no later one
+    entries: list[Entry] = []
+    places: list[int] = []  # of each entry: how many results the code had seen with it
+    results = 0
     starts: dict[int, int] = {}  # of each host. Time without a host does not count
     called: set[str] = set()
     for (record, epoch, time), name in zip(records, names, strict=True):
         milliseconds = time - starts.setdefault(epoch, time)
         seconds = (max(record["ms"], milliseconds) if "ms" in record else milliseconds) / 1000
-        group = groups[min(record["seen"], len(groups) - 1)] if "seen" in record else groups[-1]
+        seen = min(record["seen"], results) if "seen" in record else results
         if name not in called:
             called.add(name)
-            group.append(Entry("call", name, seconds))
+            entries.append(Entry("call", name, seconds))
+            places.append(seen)
         if endings.get(name) is record:
             if "step" in record:
-                groups.append([Entry("result", name, seconds)])
-            else:
-                group.append(Entry("cancel", name, seconds))
-    return [*itertools.chain.from_iterable(groups)]
+                seen = results = results + 1
+            entries.append(Entry("result" if "step" in record else "cancel", name, seconds))
+            places.append(seen)
+    return [entries[index] for index in sorted(range(len(entries)), key=places.__getitem__)]
 
 
 def _endings_of(records: Sequence[Timed], names: Sequence[str]) -> dict[str, Json]:

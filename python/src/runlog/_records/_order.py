@@ -55,17 +55,17 @@ class ByName:
         """The steps that earlier hosts have called."""
         self.changes: dict[str, bool] = {}
         """The answers of `Run.changed`."""
-        self._unused: set[tuple[str, str]] = {("call", name) for name in self.recorded}
+        self._unused: dict[str, set[str]] = {"call": {*self.recorded}, "cancel": set(), "result": set()}
 
     @property
     def behind(self) -> bool:
         """Whether an earlier host has got further in this scope than this host has now."""
-        return bool(self._unused)
+        return any(self._unused.values())
 
     @property
     def owes_calls(self) -> bool:
         """Whether an earlier host has called or cancelled a step, and this host has not done so yet."""
-        return any(kind != "result" for kind, _ in self._unused)
+        return bool(self._unused["call"] or self._unused["cancel"])
 
     @property
     def is_call_due(self) -> bool:
@@ -74,7 +74,7 @@ class ByName:
 
     def call(self, name: str) -> Json:
         """Notes a call, which `stored_result` must follow at once. It returns what a first `begin` says about it."""
-        self._unused.discard(("call", name))
+        self._unused["call"].discard(name)
         return {}
 
     def cancel(self, name: str) -> Json | None:
@@ -83,7 +83,8 @@ class ByName:
 
     def forget(self, name: str) -> None:
         """Takes a step out of the order, because a framework performs it, or its outcome is optional."""
-        self._unused -= {(kind, name) for kind in ("call", "cancel", "result")}
+        for names in self._unused.values():
+            names.discard(name)
 
     async def stored_result(self, name: str, *, finished: bool) -> None:
         """Returns when a step may hand over its stored result, or may run if it has none."""
@@ -104,8 +105,10 @@ class Order(ByName):
 
     def __init__(self, entries: Sequence[Entry], verdict: Verdict) -> None:
         super().__init__(entries)
-        self._unused = {(entry.kind, entry.name) for entry in entries}
-        self._ended = {entry.name for entry in entries if entry.kind != "call"}
+        for entry in entries:
+            if entry.kind != "call":
+                self._unused[entry.kind].add(entry.name)
+        self._ended = self._unused["cancel"] | self._unused["result"]
         self._entries, self._verdict = deque(entries), verdict
         self._entered = time.monotonic()
         self._seen = 0  # the number of results that were handed over
@@ -121,14 +124,14 @@ class Order(ByName):
     @property
     def missing(self) -> Entry | None:
         """The first recorded call or cancel that the code has not repeated."""
-        return next((one for one in self._entries if one.kind != "result" and one[:2] in self._unused), None)
+        return next((one for one in self._entries if one.kind != "result" and self._is_unused(one)), None)
 
     @property
     def is_call_due(self) -> bool:
-        return next((one.kind != "result" for one in self._entries if one[:2] in self._unused), False)
+        return next((one.kind != "result" for one in self._entries if self._is_unused(one)), False)
 
     def call(self, name: str) -> Json:
-        self._unused.discard(("call", name))
+        self._unused["call"].discard(name)
         alone = not self._open and not self._replaying  # then the position of the record says what the code has seen
         self._open[name] = self._seen
         if name in self.recorded:
@@ -137,7 +140,7 @@ class Order(ByName):
 
     def cancel(self, name: str) -> Json | None:
         self._open.pop(name, None)
-        self._unused.discard(("cancel", name))
+        self._unused["cancel"].discard(name)
         self._advance()
         return None if name in self._ended else {"cancelled": name, "seen": self._seen} | self._time()
 
@@ -228,14 +231,17 @@ class Order(ByName):
             seconds = min(entry.seconds, GRACE) + _HURRIED_GRACE if hurried else entry.seconds + GRACE
             self._limit = asyncio.get_running_loop().call_later(seconds, self._expire, entry)
 
+    def _is_unused(self, entry: Entry) -> bool:
+        return entry.name in self._unused[entry.kind]
+
     def _pass_repeated(self) -> None:
-        while self._entries and self._entries[0][:2] not in self._unused:
+        while self._entries and not self._is_unused(self._entries[0]):
             self._entries.popleft()
             self._stop_limit()
 
     def _pass_result(self) -> str:
         name = self._entries.popleft().name
-        self._unused.discard(("result", name))
+        self._unused["result"].discard(name)
         self._seen += 1
         return name
 
@@ -257,7 +263,7 @@ class Order(ByName):
 
     def _expire(self, entry: Entry) -> None:
         def diverge() -> None:
-            if self._waiting and entry[:2] in self._unused:
+            if self._waiting and self._is_unused(entry):
                 done = "cancelled" if entry.kind == "cancel" else "called"
                 detail = f"An earlier host has {done} the step {entry.name}, and this host does not."
                 self._verdict.fail(RunlogError("steps_diverged", f"{detail} If the code has changed, use run.changed."))
