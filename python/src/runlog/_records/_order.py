@@ -14,6 +14,7 @@ GRACE = 10.0
 
 _HURRIED_GRACE = 2.0
 _TURNS = 20  # asyncio cannot tell when code has reacted to a result. Each task, gather or wait between adds up to 3
+_RESULTS_IN_TURN = 32  # a task that is alone gets so many stored results. Then timers and the network have a turn
 _MAX_DUE = 32  # so many callbacks of an event loop are worth a look
 
 
@@ -54,17 +55,17 @@ class ByName:
         """The steps that earlier hosts have called."""
         self.changes: dict[str, bool] = {}
         """The answers of `Run.changed`."""
-        self._unused: set[tuple[str, str]] = {("call", name) for name in self.recorded}
+        self._unused: dict[str, set[str]] = {"call": {*self.recorded}, "cancel": set(), "result": set()}
 
     @property
     def behind(self) -> bool:
         """Whether an earlier host has got further in this scope than this host has now."""
-        return bool(self._unused)
+        return any(self._unused.values())
 
     @property
     def owes_calls(self) -> bool:
         """Whether an earlier host has called or cancelled a step, and this host has not done so yet."""
-        return any(kind != "result" for kind, _ in self._unused)
+        return bool(self._unused["call"] or self._unused["cancel"])
 
     @property
     def is_call_due(self) -> bool:
@@ -73,7 +74,7 @@ class ByName:
 
     def call(self, name: str) -> Json:
         """Notes a call, which `stored_result` must follow at once. It returns what a first `begin` says about it."""
-        self._unused.discard(("call", name))
+        self._unused["call"].discard(name)
         return {}
 
     def cancel(self, name: str) -> Json | None:
@@ -82,7 +83,8 @@ class ByName:
 
     def forget(self, name: str) -> None:
         """Takes a step out of the order, because a framework performs it, or its outcome is optional."""
-        self._unused -= {(kind, name) for kind in ("call", "cancel", "result")}
+        for names in self._unused.values():
+            names.discard(name)
 
     async def stored_result(self, name: str, *, finished: bool) -> None:
         """Returns when a step may hand over its stored result, or may run if it has none."""
@@ -103,8 +105,10 @@ class Order(ByName):
 
     def __init__(self, entries: Sequence[Entry], verdict: Verdict) -> None:
         super().__init__(entries)
-        self._unused = {(entry.kind, entry.name) for entry in entries}
-        self._ended = {entry.name for entry in entries if entry.kind != "call"}
+        for entry in entries:
+            if entry.kind != "call":
+                self._unused[entry.kind].add(entry.name)
+        self._ended = self._unused["cancel"] | self._unused["result"]
         self._entries, self._verdict = deque(entries), verdict
         self._entered = time.monotonic()
         self._seen = 0  # the number of results that were handed over
@@ -113,20 +117,21 @@ class Order(ByName):
         self._replaying, self._pausing = bool(entries), False
         self._waiting: dict[object, asyncio.Future[None]] = {}
         self._limit: asyncio.TimerHandle | None = None
+        self._taker: object = None  # the task that has last waited in `_take_next`
         self.on_replayed: Callable[[], None] = lambda: None
         """Is called when this host has caught up with the earlier ones."""
 
     @property
     def missing(self) -> Entry | None:
         """The first recorded call or cancel that the code has not repeated."""
-        return next((one for one in self._entries if one.kind != "result" and one[:2] in self._unused), None)
+        return next((one for one in self._entries if one.kind != "result" and self._is_unused(one)), None)
 
     @property
     def is_call_due(self) -> bool:
-        return next((one.kind != "result" for one in self._entries if one[:2] in self._unused), False)
+        return next((one.kind != "result" for one in self._entries if self._is_unused(one)), False)
 
     def call(self, name: str) -> Json:
-        self._unused.discard(("call", name))
+        self._unused["call"].discard(name)
         alone = not self._open and not self._replaying  # then the position of the record says what the code has seen
         self._open[name] = self._seen
         if name in self.recorded:
@@ -135,7 +140,7 @@ class Order(ByName):
 
     def cancel(self, name: str) -> Json | None:
         self._open.pop(name, None)
-        self._unused.discard(("cancel", name))
+        self._unused["cancel"].discard(name)
         self._advance()
         return None if name in self._ended else {"cancelled": name, "seen": self._seen} | self._time()
 
@@ -181,11 +186,15 @@ class Order(ByName):
         return bool(self._entries) and self._entries[0].kind == "result" and self._entries[0].name == name
 
     async def _take_next(self) -> bool:
-        """Gives the next result to the caller after one turn, unless other code still has something to do."""
+        """Gives the next result to the caller after at most one turn, unless other code still has something to do."""
+        loop, task = asyncio.get_running_loop(), asyncio.current_task()
         self._pausing = True
         try:
-            await asyncio.sleep(0)
-            if self._verdict.error or _has_work(asyncio.get_running_loop()):
+            # Another task can be an eager one, whose creator goes on at its first turn.
+            if task is not self._taker or self._seen % _RESULTS_IN_TURN == 0 or _has_work(loop):
+                self._taker = task
+                await asyncio.sleep(0)
+            if self._verdict.error or _has_work(loop):
                 return False
             self._pass_result()
             return True
@@ -222,14 +231,17 @@ class Order(ByName):
             seconds = min(entry.seconds, GRACE) + _HURRIED_GRACE if hurried else entry.seconds + GRACE
             self._limit = asyncio.get_running_loop().call_later(seconds, self._expire, entry)
 
+    def _is_unused(self, entry: Entry) -> bool:
+        return entry.name in self._unused[entry.kind]
+
     def _pass_repeated(self) -> None:
-        while self._entries and self._entries[0][:2] not in self._unused:
+        while self._entries and not self._is_unused(self._entries[0]):
             self._entries.popleft()
             self._stop_limit()
 
     def _pass_result(self) -> str:
         name = self._entries.popleft().name
-        self._unused.discard(("result", name))
+        self._unused["result"].discard(name)
         self._seen += 1
         return name
 
@@ -251,7 +263,7 @@ class Order(ByName):
 
     def _expire(self, entry: Entry) -> None:
         def diverge() -> None:
-            if self._waiting and entry[:2] in self._unused:
+            if self._waiting and self._is_unused(entry):
                 done = "cancelled" if entry.kind == "cancel" else "called"
                 detail = f"An earlier host has {done} the step {entry.name}, and this host does not."
                 self._verdict.fail(RunlogError("steps_diverged", f"{detail} If the code has changed, use run.changed."))
