@@ -54,6 +54,11 @@ type blockade struct {
 	rejection error
 }
 
+// isFinal reports whether the pages have lasted so long that they are no passing fault.
+func (b blockade) isFinal(s *servers) bool {
+	return b.pages != nil && b.pages.isLong() && s.served.isLong()
+}
+
 // guardedWrite is a write that a proxy may reject. A proxy knows nothing about earlier attempts, so only a node can say
 // whether the write was carried out.
 type guardedWrite struct {
@@ -62,13 +67,15 @@ type guardedWrite struct {
 	// lookUp asks a node about the write without sending its content. It returns the rejection if nothing was written.
 	// With unknown, an attempt can still arrive.
 	lookUp func(rejection error, unknown bool) error
+	// giveUp, if it is set, makes the error of a write with an unknown outcome whose look-up is blocked for good, too.
+	giveUp func(rejection error) error
 }
 
 // send makes a write. If a proxy rejects it for good, the error is a refusal only if nothing was written.
 func (bs *blockades) send(s *servers, w guardedWrite) error {
 	b := bs.find(w.body)
 	rejection := cmp.Or[error](b.rejection, blocked{status: b.status})
-	if b.rejection == nil && (b.pages == nil || !b.pages.isLong() || !s.served.isLong()) {
+	if b.rejection == nil && !b.isFinal(s) {
 		err := w.send()
 		limit, isOver := errors.AsType[overLimit](err)
 		if b = bs.note(w.body, b, err); !isOver {
@@ -81,6 +88,8 @@ func (bs *blockades) send(s *servers, w guardedWrite) error {
 	case err == nil || errors.As(err, new(blocked)) || errors.Is(err, ErrCallInDoubt):
 	case !b.unknown && isLasting(foreign(err)): // the proxy blocks the whole route
 		err = rejection
+	case w.giveUp != nil && isLasting(foreign(err)) && b.isFinal(s):
+		err = w.giveUp(rejection)
 	default: // %v, so that errors.As does not find the rejection
 		b.rejection = rejection
 		err = fmt.Errorf("%v: %w: %w", rejection, ErrOutcomeUnknown, err)
@@ -178,6 +187,10 @@ func lookUpAppend(ctx context.Context, c *Client, b event.Batch, rejection error
 // end of the run prevents that, so the calls must not count as failed. It comes with [ErrOutcomeUnknown].
 var ErrCallInDoubt = errors.New("an earlier attempt may still create the child")
 
+func callInDoubt(rejection error) error {
+	return fmt.Errorf("%v, but %w: %w", rejection, ErrCallInDoubt, ErrOutcomeUnknown)
+}
+
 // lookUpCalls sends calls with an input that a node rejects. So it creates no child, and answers with those that exist.
 func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection error, unknown bool) ([]event.Call, error) {
 	probes := make([]NewCall, len(calls))
@@ -196,7 +209,7 @@ func lookUpCalls(ctx context.Context, h *Handle, calls []NewCall, rejection erro
 		}
 	}
 	if unknown && missing > 0 {
-		return nil, fmt.Errorf("%v, but %w: %w", rejection, ErrCallInDoubt, ErrOutcomeUnknown)
+		return nil, callInDoubt(rejection)
 	}
 	if missing == len(states) {
 		return nil, rejection

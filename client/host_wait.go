@@ -69,6 +69,7 @@ func (h *Handle) Call(ctx context.Context, calls []NewCall) ([]event.Call, error
 			states, err = lookUpCalls(ctx, h, calls, rejection, unknown)
 			return err
 		},
+		giveUp: callInDoubt,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("create children of run %s: %w", h.run.RunID, err)

@@ -10,7 +10,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
@@ -118,4 +120,35 @@ func TestAProxyRejectsTheStoredEndOfARun(t *testing.T) {
 			s.Errorf("%+v, %v; the run has the tail %d and is %s", done, err, run.Tail, run.Status)
 		}
 	})
+}
+
+func TestAProxyBlocksAllCallsAfterALostAnswer(t *testing.T) {
+	for blockedFor, want := range map[time.Duration]error{20 * time.Second: nil, time.Hour: client.ErrCallInDoubt} {
+		t.Run(blockedFor.String(), func(t *testing.T) {
+			onStage(t, func(s *stage) {
+				defer s.close(s.serve(steps.Host{}, func(context.Context, event.Run) error { return nil }))
+				var passed atomic.Bool
+				began := time.Now()
+				s.handle("/calls", func(r *http.Request, send sender) (*http.Response, error) {
+					if !passed.Swap(true) {
+						must(send(r)).Body.Close()
+						return nil, errors.New("the connection broke")
+					}
+					if time.Since(began) < blockedFor {
+						return &http.Response{StatusCode: http.StatusRequestEntityTooLarge, Body: http.NoBody, Request: r}, nil
+					}
+					return send(r)
+				})
+				ctx, cancel := context.WithTimeout(s.Context(), 2*time.Minute)
+				defer cancel()
+				err := steps.Run(ctx, s.acquire(), func(ctx context.Context) error {
+					_, err := steps.Call[any](ctx, "child", steps.Child{Input: map[string]string{"state": strings.Repeat("x", 5000)}})
+					return err
+				})
+				if run := s.state(); !errors.Is(err, want) || !run.Ended {
+					s.Errorf("the run is %s: %v", run.Status, err)
+				}
+			})
+		})
+	}
 }
