@@ -37,6 +37,8 @@ type servers struct {
 	watches watches
 	movable watches // all attempts that may be repeated
 	own     ownWrites
+	// probing has an element while a call of AvoidSilentNodes sends probes.
+	probing chan struct{}
 	// level is a level that a node has reported for the cluster, or 0.
 	level atomic.Uint64
 	// authorization is the header that every request has. It is empty for an open cluster.
@@ -55,6 +57,7 @@ func newServers(cfg Config) (*servers, error) {
 	s := &servers{
 		authorization: credential,
 
+		probing: make(chan struct{}, 1),
 		http:    cfg.HTTPClient,
 		log:     cfg.Logger,
 		retry:   orDefault(cfg.RetryFor, 4500*time.Millisecond),

@@ -18,8 +18,15 @@ const (
 )
 
 // AvoidSilentNodes moves the client's requests away from a node that does not answer, sooner than Config.AttemptTimeout does.
-// It sends several cheap requests a second, and returns when ctx ends. Serve of package steps calls it during a drain.
+// It sends several cheap requests a second, and returns when ctx ends. Of concurrent calls, only one sends them. Package steps
+// calls it during a drain.
 func (c *leases) AvoidSilentNodes(ctx context.Context) {
+	select {
+	case c.probing <- struct{}{}:
+		defer func() { <-c.probing }()
+	case <-ctx.Done():
+		return
+	}
 	count := int32(1)
 	if len(c.all) == 1 { // so that a proxy gives one to each node
 		count = 3

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -49,7 +50,19 @@ func (x *execution) limitDrain() (end func()) {
 		x.writer.stop(ErrDrained)
 		close(overdue)
 	})
+	if x.claimed == nil && x.config.Drain != nil { // Serve does this for all of its runs
+		x.goroutines.Go(func() { x.config.probeDuringDrain(x.writer.last, x.handle.Client()) })
+	}
 	return end
+}
+
+// probeDuringDrain keeps requests away from silent nodes, from the start of a drain until last ends.
+func (c Config) probeDuringDrain(last context.Context, cluster *client.Client) {
+	select {
+	case <-c.Drain:
+		cluster.AvoidSilentNodes(last)
+	case <-last.Done():
+	}
 }
 
 func (c Config) draining() bool {

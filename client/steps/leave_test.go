@@ -2,6 +2,7 @@ package steps_test
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -58,6 +59,32 @@ func TestDrainEndsOnTimeBesideSilentNodes(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDrainOfRunReleasesBesideASilentNode(t *testing.T) {
+	onStage(t, func(s *stage) {
+		var silent atomic.Value // the address of the node that the host uses when the drain begins
+		var began time.Time
+		drain, over := make(chan struct{}), make(chan struct{})
+		defer close(over)
+		err := steps.Config{Drain: drain, DrainWithin: 100 * time.Millisecond}.Run(s.Context(), s.acquire(), func(context.Context) error {
+			s.handle("", func(r *http.Request, send sender) (*http.Response, error) {
+				if silent.CompareAndSwap(nil, r.URL.Host); silent.Load() != r.URL.Host {
+					return send(r)
+				}
+				<-r.Context().Done()
+				return nil, r.Context().Err()
+			})
+			began = time.Now()
+			close(drain)
+			<-over // an agent that ignores its context leaves less time for the release
+			return nil
+		})
+		if took := time.Since(began); took > 2600*time.Millisecond || !errors.Is(err, client.ErrReleased) {
+			s.Errorf("after %v: %v", took, err)
+		}
+		s.wantReleased("r")
+	})
 }
 
 func TestServeSaysThatItLeaves(t *testing.T) {

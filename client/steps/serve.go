@@ -73,13 +73,7 @@ func (h Host) Serve(ctx context.Context, c *client.Client, agent Agent) error {
 	defer timer.Wait()
 	last, end := h.timeDrain(ctx, &timer, func() {})
 	defer end()
-	timer.Go(func() {
-		select {
-		case <-h.Drain:
-			c.AvoidSilentNodes(last)
-		case <-last.Done():
-		}
-	})
+	timer.Go(func() { h.probeDuringDrain(last, c) })
 	s.last = last
 	defer s.leave()
 	defer s.goroutines.Wait()
