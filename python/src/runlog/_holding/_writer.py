@@ -185,7 +185,8 @@ class Writer:
         self._wake()
         while self._sender and not self._sender.done():
             await asyncio.wait([self._sender])
-            self._wake()
+            if self._is_offered:
+                self._wake()
 
     async def close(self) -> None:
         """Drops the events that are not stored yet."""
