@@ -34,7 +34,7 @@ export declare function createDurableFetch(options?: DurableFetchOptions): typeo
 /**
  * Returns a function that works in the present run and step, wherever it is called. Call it inside the agent, for each job of a queue
  * that runs share. If the queue is inside a library, bind the `durableFetch` and the tools that you give to that library. Do not use
- * these in another step.
+ * these in another step. If the agent or the step ends while a step of the job waits, that step throws `run_ended`.
  *
  * The jobs of p-queue 6, and so those of LangChain's `maxConcurrency`, need no binding in Node.js: this module extends the queue's `add`.
  * The queue must be imported before the agent begins, and must not be part of a bundle.

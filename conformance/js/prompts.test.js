@@ -179,6 +179,13 @@ describe("the AI SDK", { concurrency: 4 }, () => {
     assert.deepEqual(imagesIn(promptsOf(model)), ["BAAD", undefined, "left out"]);
   });
 
+  it("keeps an attachment if only a request without it fails", async () => {
+    const model = inTurn(text("one"), text("two"), text("three"));
+    const turn = threadOf((run) => agentOf(model)(run).then(() => agentOf(inTurn(refusal(404)), { prompt: "A title" })(run)).catch(() => {}));
+    for (const content of [imageOf("GOOD"), "Two", "Three"]) await turn(content);
+    assert.deepEqual(imagesIn(promptsOf(model)), ["GOOD", "GOOD", "GOOD"]);
+  });
+
   it("keeps an attachment that a model has answered, before a rejection or in a retry", async () => {
     const model = inTurn([call("look")], refusal(400), text("one"), refusal(404), text("two"), text("three")), agent = agentOf(model), turn = threadOf(agent);
     for (const content of [imageOf("GOOD"), "Again"]) await turn(content);
@@ -242,6 +249,13 @@ describe("TanStack AI", { concurrency: 4 }, () => {
     const turn = threadOf((run) => agent(run).catch(() => agent(run, { messages: [{ role: "user", content: "Apologize" }] })));
     for (const content of [imageOf("BAAD"), "Then without it"]) await turn(content);
     assert.deepEqual(imagesIn(agent.prompts), ["BAAD", undefined, "left out"]);
+  });
+
+  it("keeps an attachment if only a request without it fails", async () => {
+    const agent = agentOf(...["one", "two", "three"].flatMap((answer) => [[...say(answer), end()], [{ type: "RUN_ERROR", code: "404", message: "no such model" }]]));
+    const turn = threadOf((run) => agent(run).then(() => agent(run, { messages: [{ role: "user", content: "A title" }] })).catch(() => {}));
+    for (const content of [imageOf("GOOD"), "Two", "Three"]) await turn(content);
+    assert.equal(imagesIn(agent.prompts)[4], "GOOD");
   });
 
   it("gives ids to calls without one", async () => {

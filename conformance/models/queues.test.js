@@ -1,5 +1,6 @@
 // Queues that runs share.
 import assert from "node:assert/strict";
+import { createRequire } from "node:module";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cluster, mock, play, recordsOf, said } from "./stage.js";
@@ -117,4 +118,29 @@ it("each request in the context of an ended run is refused, with the reason", { 
   over.resolve();
   await worker;
   assert.equal(model.requests.length, 1);
+});
+
+it("a run that fails during the delay of a bound tool frees its place in the queue", { timeout: 30_000 }, async () => {
+  const flaky = durableTool("flaky", () => Promise.reject(new Error("down")), { retry: { attempts: 2, delayMs: 3_600_000 } });
+  let job;
+  await play(async ({ runId }) => {
+    job = newQueue()(bindToRun(() => flaky({}))).catch(({ code }) => code);
+    while (!(await recordsOf(runId)).some(({ retry }) => retry)) await sleep(25);
+    throw new Error("another branch has failed");
+  });
+  assert.equal(await job, "run_ended");
+});
+
+it("a queue that an agent imports causes a warning, and is followed after the first request", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {}), model = mock.script(echo), require = createRequire(import.meta.resolve("@langchain/core/messages"));
+  delete require.cache[require.resolve("p-queue")];
+  const asked = barrier(users.length);
+  let queue;
+  const results = await together(users, async (user) => {
+    queue ??= new (require("p-queue").default)({ concurrency: 1 });
+    await say(model, user).then(asked);
+    return queue.add(() => say(model, `dear ${user}`));
+  });
+  assert.deepEqual(results.map((lines) => lines.toSpliced(1, 1)), ownAnswers);
+  assert.match(warn.mock.calls.map((call) => call.arguments).join(), /p-queue was imported/);
 });

@@ -369,6 +369,16 @@ describe("the history has a note for an attachment that the provider has rejecte
     });
   }
 
+  it("but not if only a request without it fails", async () => {
+    const model = mock.script(), titles = mock.script({ faults: Array(3).fill({ status: 404 }) });
+    const agent = async (run) => {
+      await sdks.openai({ url: model.url, fetch: durableFetch }, await historyFor(run, "openai"));
+      await ask(titles, "Write a title.").catch(() => {});
+    };
+    for (const [n, content] of [[image("GOOD")], "Two", "Three"].entries()) await play(agent, { threadId: "titles", input: { messages: [{ id: `q${n}`, role: "user", content }] } });
+    assert.match(JSON.stringify(model.requests[2].body), /GOOD/);
+  });
+
   const reactions = {
     "says nothing": () => {},
     apologizes: (run) => run.step("sorry", ({ text }) => text("Sorry.")),

@@ -23,7 +23,7 @@ const memories = new WeakMap(), mostMemories = 10_000;
 export const attachmentsOf = ({ role, content }) => (role === "user" && Array.isArray(content) ? content.filter((part) => part?.type !== "text") : []);
 
 /**
- * markOf returns a member for the value of a model step, or for its first chunk. The answer to a prompt without attachments
+ * markOf returns a member for the value of a model step, for its first chunk, or for its failure. The outcome of a prompt without attachments
  * tells nothing about them. It can be an apology or a title.
  * @param {Json[]} prompt
  */
@@ -116,7 +116,7 @@ class EarlierRuns {
       const records = [];
       for (let page = { next: 0, tail: 1, records: /** @type {Json[]} */ ([]) }; page.next < page.tail; ) {
         page = await this.#read(runId, `/records?from=${page.next}`);
-        for (const { event } of page.records ?? []) if (![event.event?.value].flat()[0]?.textOnly) records.push({ ...event.event, value: undefined });
+        for (const { event } of page.records ?? []) if (![event.event?.value ?? event.event].flat()[0]?.textOnly) records.push({ ...event.event, value: undefined });
       }
       const calls = records.filter(({ step }) => /(^|\/)model[#:][^/]*$/.test(step))
         .map(({ error, interrupted, cause }) => (error === undefined && !interrupted ? "answered" : blamesContent(cause) || isUnsupported(cause) ? "rejected" : "failed"));

@@ -94,6 +94,7 @@ class ModelCall {
     const { abortSignal } = this.#options;
     abortSignal.throwIfAborted();
     attempt.usage = [usageOf(this.#model)];
+    attempt.mark = markOf(this.#options.prompt);
     if (this.#loop.steps.storesInstructions) await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
     const { stream, ...response } = await unlessAborted(Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })), abortSignal);
     const reader = (this.#reader = stream.getReader());
@@ -113,7 +114,7 @@ class ModelCall {
         else this.#pass(part);
       }
       this.#own = answer.end(String(this.#model.provider));
-      return attempt.fitted({ ...this.#own, ...markOf(this.#options.prompt) });
+      return attempt.fitted({ ...this.#own, ...attempt.mark });
     } finally {
       reader.cancel().catch(() => {});
     }

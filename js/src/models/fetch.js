@@ -38,6 +38,7 @@ export function createDurableFetch(options) {
     const { steps, scope } = caller, { request, init, isUnread } = await readRequest(input, given);
     if (isUnread && !scope.outer) return mistake("durableFetch cannot store this API of Bedrock, so a new host would get another answer. Call it inside run.step, or use Anthropic's Messages without a stream");
     if (!request) return send(init);
+    followQueues(); // the agent can have imported one
     if (steps.isClosed && !scope.isStopped) return tooLate(scope);
     if (await isOfOtherRun(caller, request)) return mistake(`a queue that runs share seems to have sent this request in the context of another run. ${bindAdvice}`);
     const { body, changes } = await withoutStaleThinking(steps, request);

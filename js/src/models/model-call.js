@@ -102,6 +102,7 @@ export class ModelCall {
     const request = this.#request, { timeoutMs } = this.#settings, stop = new AbortController();
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => follow(stop, signal));
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
+    if (isTextOnly(request)) attempt.mark = { textOnly: true };
     try {
       const speaker = this.#isSilent ? undefined : new Speaker(attempt, request.format === anthropic ? await signedOf(this.#scope, request.body) : undefined);
       if (this.#settings.storeInstructions) await attempt.storeInstructions({ model: modelInPath.exec(request.url.pathname)?.[1], ...request.body });
@@ -111,7 +112,7 @@ export class ModelCall {
       if (isEventStream(request, response)) this.#open(keptHeaders(response));
       const answer = await readAnswer(request, response, attempt.step, speaker, speaker && unansweredIn(this.#steps));
       if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
-      this.#own = JSON.parse(JSON.stringify({ ...answer, headers: this.#head ?? answer.headers, signedWith: this.#setup, textOnly: isTextOnly(request) || undefined }));
+      this.#own = JSON.parse(JSON.stringify({ ...answer, headers: this.#head ?? answer.headers, signedWith: this.#setup, ...attempt.mark }));
       return attempt.fitted(/** @type {Answer} */ (this.#own));
     } catch (error) {
       throw this.#failureFor(stop.signal.aborted ? stop.signal.reason : error);

@@ -1,7 +1,9 @@
 // A queue begins its next job in the context of the job that has just ended, or in that of its worker. If runs share the queue, an answer
 // would go into the conversation of another user. Only the code that adds a job knows its run, so the job must take the run along.
 import { wrong } from "../options.js";
+import { workingAgents } from "../steps/agents.js";
 import { callerOf, withCurrentScopes } from "../steps/scope.js";
+import { warnOnce } from "../warnings.js";
 
 /** @type {typeof import("../../models.js").bindToRun} */
 export function bindToRun(fn) {
@@ -24,6 +26,7 @@ export function followQueues() {
     const queue = /[\\/]p-queue[\\/]dist[\\/]index\.js$/.test(path) ? modules[path]?.exports?.default?.prototype : undefined, add = queue?.add;
     if (typeof add !== "function" || extended.has(queue)) continue;
     extended.add(queue);
+    if (workingAgents.size > 0) warnOnce("p-queue was imported while an agent worked, so its first jobs can be in another run. If runs share a queue, such as LangChain's maxConcurrency, import it before the agents begin");
     Reflect.set(queue, "add", /** @this {unknown} */ function (/** @type {() => unknown} */ job, /** @type {unknown[]} */ ...options) {
       return add.call(this, withCurrentScopes(job), ...options);
     });

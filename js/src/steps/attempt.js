@@ -29,6 +29,8 @@ export class Attempt {
   #began = performance.now();
   /** The members of the record that say what the attempt has cost. `close` sets them. @type {{ tookMs?: number, usage?: import("./ending.js").Usage[] }} */
   cost = {};
+  /** What the record of a failure says about the prompt of a model call. @type {{ textOnly?: boolean } | undefined} */
+  mark;
 
   /**
    * @param {import("./outbox.js").Outbox} outbox

@@ -19,6 +19,8 @@ export class LoopSteps {
   /** The signals that end the loop, with their listeners. @type {Map<AbortSignal, () => void>} */
   #followed = new Map();
   #hasTimedOut = false;
+  /** The last model call. The step that gives up repeats its error. @type {import("./attempt.js").Attempt | undefined} */
+  #asked;
   /** The error with which the loop ended on an earlier host. @type {{ error: Error, isReplayed: boolean } | undefined} */
   #earlier;
 
@@ -80,7 +82,7 @@ export class LoopSteps {
   async model(work, options) {
     if (this.#earlier) throw this.#earlier.error;
     const name = this.#scope.nextName("model"), gaveUp = this.#storedError();
-    const outcome = this.#track(this.#scope.step("model", work, options));
+    const outcome = this.#track(this.#scope.step("model", (attempt) => work((this.#asked = attempt)), options));
     if (!gaveUp) return outcome;
     await outcome.catch((error) => error instanceof StepFailed || Promise.reject(error));
     this.#earlier = { error: blame(gaveUp, name), isReplayed: true };
@@ -145,7 +147,10 @@ export class LoopSteps {
     if (scope.order.isBehind && !this.#storedError()) return error; // an older version has gone on without that step
     const name = scope.nextName("model");
     const failure = new StepFailed(this.#mark + textOf(error), { cause: error });
-    await scope.step("model", () => Promise.reject(failure)).catch((thrown) => thrown instanceof StepFailed || Promise.reject(thrown));
+    await scope.step("model", (attempt) => {
+      attempt.mark = this.#asked?.mark;
+      return Promise.reject(failure);
+    }).catch((thrown) => thrown instanceof StepFailed || Promise.reject(thrown));
     return blame(this.#earlier?.error ?? error, name);
   }
 }

@@ -46,7 +46,7 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
  */
 export function storeError(outbox, { name, call, notes, context }, attempt, error, code) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
-  return storeFailure(outbox, { step: name, ...stepFailureOf(error), ...(code && { code }), error: text, notes, context, ...attempt?.cost }, call && resultEvent(call.id, text, { failed: true }), attempt);
+  return storeFailure(outbox, { step: name, ...stepFailureOf(error), ...(code && { code }), error: text, notes, context, ...attempt?.mark, ...attempt?.cost }, call && resultEvent(call.id, text, { failed: true }), attempt);
 }
 
 /**

@@ -25,7 +25,7 @@ import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
 import { Place } from "./place.js";
 import { Runner } from "./runner.js";
-import { Scope, currentScope, escaped, followAgent, followsAwait, isJob, stepsMember } from "./scope.js";
+import { Scope, currentScope, escaped, followAgent, followsAwait, isBound, isJob, stepsMember } from "./scope.js";
 import { checkReplay } from "./slow-replays.js";
 import { spentSoFar } from "./spent.js";
 import { containStrays } from "./strays.js";
@@ -387,8 +387,12 @@ export class Steps {
     const outcome = this.#hold.probe?.step(task, performed) ?? performed;
     this.#sharedNames.watch(task, outcome);
     const ended = this.track(outcome, task);
-    // An abandoned step never returns, and the end of the run does not wait for it.
-    const returned = outcome.catch((error) => (error instanceof Abandoned ? new Promise(() => task.onAbandoned?.()) : Promise.reject(error)));
+    // An abandoned step never returns, and the end of the run does not wait for it. But a bound job must leave its queue.
+    const returned = outcome.catch((error) => {
+      if (!(error instanceof Abandoned)) throw error;
+      if (scope.ended && isBound()) throw new RunlogError("run_ended", "the agent or the step of this job has ended");
+      return new Promise(() => task.onAbandoned?.());
+    });
     returned.catch(() => {}); // the log has the failure of a step that nobody awaits
     void ended.then(scope.races.watch(task, returned));
     return returned;

@@ -113,6 +113,7 @@ export class ModelCalls {
     const answer = (this.#answer = new Answer(attempt));
     this.worked = true;
     attempt.usage = usageOf(adapter);
+    attempt.mark = markOf(options.messages);
     /** @type {any[]} */
     const chunks = [];
     /** @type {{ error: unknown, chunk?: any } | undefined} */
@@ -143,7 +144,7 @@ export class ModelCalls {
     } finally { // also if middleware has ended the answer early
       this.#answer = undefined;
       if (!failure) answer.end(chunks.findLast(isEnd));
-      Object.assign(chunks[0] ?? {}, markOf(options.messages));
+      Object.assign(chunks[0] ?? {}, attempt.mark);
       await (failure ? fail(failure.error) : end(chunks));
     }
     if (!failure) return;

@@ -30,7 +30,7 @@ def attachments_of(message: Json) -> list[Json]:
 
 
 def mark_of(execution: Execution, contents: Iterable[object]) -> Json:
-    """Returns a member for the value of a model step if its prompt lacks the conversation's attachments.
+    """Returns a member for the outcome of a model step if its prompt lacks the conversation's attachments.
 
     `contents` has those of the user's messages in the prompt.
     """
@@ -141,8 +141,8 @@ async def _outcome_of(nodes: Nodes, run_id: str) -> _Outcome:
 
 
 def _is_text_only(record: Json) -> bool:
-    """The answer to a prompt without attachments tells nothing about them. It can be an apology or a title."""
-    value = members_of(record).get("value")
+    """The outcome of a prompt without attachments tells nothing about them. It can be an apology or a title."""
+    value = members_of(record).get("value") or members_of(record)
     value = value[0] if value and isinstance(value, list) else value  # the chunks of TanStack AI
     return isinstance(value, dict) and bool(value.get("textOnly"))
 

@@ -49,6 +49,8 @@ class Attempt:
         """The metadata of a tool's result."""
         self.holds_result = False
         """Whether a tool's value stays in its record. The integration then gives the call a result later."""
+        self.mark: Json = {}
+        """What the record of a failure says about the prompt of a model call."""
         self.is_model_call = False
         """Whether the step stores the answer of a model, and shows it. Then its requests need no steps of their own."""
         self.uses: Counter[str] = Counter()

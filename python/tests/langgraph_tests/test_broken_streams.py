@@ -167,3 +167,35 @@ async def test_a_rejected_attachment_leaves_any_state(stage: Stage, reducer: str
     assert [str(before).count(word) for word in ("GOOD", "left out", "BROKEN")] == [1, 1, 0]
     assert last[: len(before)] == before
     assert await stage.contents("user") == [[good], [part], "Then without it", "Thanks"]
+
+
+async def test_an_attachment_stays_if_only_a_request_without_it_fails(stage: Stage) -> None:
+    provider = Provider()
+
+    async def ask(state: MessagesState) -> Any:
+        reply = await provider.model().ainvoke(state["messages"])
+        with pytest.raises(Exception, match="400"):
+            await provider.model().ainvoke("BROKEN")
+        return {"messages": [reply]}
+
+    agent = runs(StateGraph(MessagesState).add_node("ask", ask).add_edge(START, "ask").compile())
+    image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "GOOD"}}
+    for content in ([image], "Two", "Three"):
+        await stage.turn(agent, question(content))
+    assert "GOOD" in str(provider.prompts[4])
+
+
+async def test_an_answer_may_name_the_url_of_a_rejected_attachment(stage: Stage) -> None:
+    fetch = {"type": "server_tool_use", "id": "1", "name": "web_fetch", "input": {"url": "http://127.0.0.1/BROKEN.pdf"}}
+    seen = []
+
+    async def ask(state: MessagesState) -> Any:
+        seen[:] = [message.content for message in state["messages"]]
+        await Provider().model().ainvoke(state["messages"][-1:])
+        return {"messages": [AIMessage([fetch, {"type": "text", "text": "Found"}])]}
+
+    agent = runs(StateGraph(MessagesState).add_node("ask", ask).add_edge(START, "ask").compile())
+    await stage.turn(agent, "Find it")
+    await stage.turn(agent, question([UNSUPPORTED]), "failed")
+    await stage.turn(agent, "Then without it")
+    assert (seen[1][0], "left out" in str(seen[2])) == (fetch, True)

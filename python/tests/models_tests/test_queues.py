@@ -203,3 +203,16 @@ async def test_a_worker_outside_all_runs_causes_a_warning(
 
     await stage.turn(agent)
     assert "bind_to_run" in caplog.text
+
+
+async def test_many_jobs_of_an_ended_run_leave_the_queue(stage: Stage, workers: Workers) -> None:
+    jobs = []
+
+    @durable_tool
+    async def look() -> None: ...
+
+    async def agent(_: runlog.Run) -> None:
+        jobs.extend(bind_to_run(look) for _ in range(60))
+
+    await stage.turn(agent)
+    assert all(await asyncio.wait_for(asyncio.gather(*map(workers.in_task, jobs)), 20))

@@ -452,3 +452,17 @@ async def test_instructions_are_stored_once_for_all_hosts(stage: Stage, provider
     records = [record for record in stage.cluster.step_records(run_id) if "told" in record]
     assert [record.get("instructions") for record in records] == ["one", None, None, "two"]
     assert records[0]["settings"] == {"model": "m"}
+
+
+async def test_an_attachment_stays_if_only_a_request_without_it_fails(stage: Stage, providers: Providers) -> None:
+    model, titles = providers.model(), providers.model(faults=[{"status": 404}] * 3)
+
+    async def agent(run: runlog.Run) -> None:
+        await model.agent("openai", stream=False)(run)
+        with pytest.raises(openai.NotFoundError):
+            await titles.say()
+
+    image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "GOOD"}}
+    for content in ([image], "Two", "Three"):
+        await stage.turn(agent, question(content))
+    assert "GOOD" in str(model.requests()[2])

@@ -197,3 +197,18 @@ async def test_instructions_are_stored_once_for_each_agent(stage: Stage) -> None
     first, *_, last = stage.cluster.get(f"/v1/runs/{run_id}/steps")["steps"]
     assert first["told"] == last["told"] == stored[0]["digest"]
     assert (first["answer"]["calls"][0]["name"], last["answer"]["text"]) == ("look", (await stage.contents())[-1])
+
+
+async def test_an_attachment_stays_if_only_a_request_without_it_fails(stage: Stage) -> None:
+    world = World()
+    desk, world.provider.rejects = world.agent("desk"), "BROKEN"
+
+    async def agent(run: Any) -> None:
+        await invoke(run, desk)
+        with pytest.raises(openai.BadRequestError):
+            await invoke(run, desk, input="BROKEN")
+
+    image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "GOOD"}}
+    for content in ([image], "Two", "Three"):
+        await stage.turn(agent, question(content))
+    assert "left out" not in str(inputs(world))

@@ -5,6 +5,7 @@ import contextlib
 import time
 import weakref
 from collections.abc import Callable, Iterator
+from contextvars import ContextVar
 from typing import Any, NoReturn
 
 from .._cluster._nodes import logger
@@ -20,6 +21,10 @@ WARNING_TIME = 10.0
 _MAX_ERRORS = 3  # a task that has got so many errors gets CancelledError, which `except Exception` does not catch
 _MAX_REFUSALS = 8  # a task that has caught so many is in a loop
 _PROMPT_REFUSALS = 32  # of all tasks together
+_JOB_PAUSE = 0.02  # the longest for a bound job. Other runs wait for its place in a queue
+
+bound_run: ContextVar[object] = ContextVar("runlog_bound_run", default=None)
+"""The run to which the program has bound the caller."""
 
 
 class Progress:
@@ -52,7 +57,8 @@ class Progress:
         self._all_refusals += 1
         self._first_refusal = self._first_refusal or time.monotonic()
         # A loop with `gather` has new tasks in each round. Its pauses double.
-        await asyncio.sleep(0 if self._all_refusals <= _PROMPT_REFUSALS else time.monotonic() - self._first_refusal)
+        pause = 0 if self._all_refusals <= _PROMPT_REFUSALS else time.monotonic() - self._first_refusal
+        await asyncio.sleep(min(pause, _JOB_PAUSE) if bound_run.get() else pause)
         raise error if refusals <= _MAX_ERRORS else asyncio.CancelledError
 
     async def count_refusal(self) -> int:

@@ -166,7 +166,7 @@ class _FunctionTask(Task):
         return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, stored))
 
     async def _store_failure(self, attempt: Attempt, members: Json) -> Json:
-        record = attempt.record(**members)
+        record = attempt.record(**members, **attempt.mark)
         storing = self.execution.store_failure(attempt.failure_events(), record, self._call_id)
         return await self._storing(attempt, record, storing)
 

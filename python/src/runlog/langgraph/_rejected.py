@@ -21,9 +21,10 @@ class Rejected:
             self._contents -= {content for one in conversation if one["id"] not in ids for content in _contents_of(one)}
 
     def leave_out(self, value: Any) -> Any:
-        """Changes the messages in a value, and returns it."""
+        """Changes the user's messages in a value, and returns it. A model's call can name the same URL."""
         for message in messages_in(value) if self._ids else ():
-            if isinstance(blocks := member_of(message, "content"), list):
+            role = member_of(message, "role") or member_of(message, "type")
+            if role in ("user", "human") and isinstance(blocks := member_of(message, "content"), list):
                 is_named = member_of(message, "id") in self._ids
                 for at, block in enumerate(blocks):
                     if isinstance(block, dict) and block.get("type") != "text" and (is_named or self._is_in(block)):

@@ -79,6 +79,8 @@ class Usage(BaseCallbackHandler):
             record["value"] = {"message": _beginning_of(message)}
         if call.mark and "value" in outcome:
             record["value"] = (record["value"] or {}) | call.mark
+        else:
+            record |= call.mark
         if tokens := _tokens_of(message if isinstance(message, AIMessage) else AIMessage(""), call.settings):
             record["usage"] = [tokens]
             self._execution.journal.usage.append(tokens)

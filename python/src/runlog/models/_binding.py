@@ -10,8 +10,8 @@ from typing import Any, TypeVar, cast
 
 from .._errors import RunlogError
 from .._run import run_of_agent
+from .._runtime._progress import bound_run
 from .._runtime._threads import context_of_caller
-from ._owner import bound_run
 from ._transport import DurableTransport
 
 T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)

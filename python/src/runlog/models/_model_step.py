@@ -91,6 +91,7 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
     async def ask(step: Step) -> Json:
         attempt = step._work
         attempt.is_model_call = True
+        attempt.mark = {"textOnly": True} if request.is_text_only() else {}
         if settings.stores_instructions:
             execution.store_instructions(attempt.name, {"model": request.model, **request.body})
         exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
@@ -100,8 +101,7 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         _give_ids(request, stored, scopes.call_ids, step.key)
         for call in () if is_silent else calls_in(request, stored):
             attempt.call(str(call.id), call.name, call.arguments)
-        if request.is_text_only():
-            stored["textOnly"] = True
+        stored |= attempt.mark
         return stored | {"signedWith": setup} if setup else stored
 
     try:

@@ -7,11 +7,11 @@ into the conversation of that run's user. Unless the job is bound, only the cont
 import asyncio
 import threading
 import weakref
-from contextvars import ContextVar
 from typing import Any
 
 from .._errors import RunlogError
 from .._run import Run, working_runs
+from .._runtime._progress import bound_run
 from .._warnings import warn_once
 from ._wire import Turn, objects_in, texts_of
 
@@ -19,9 +19,6 @@ _SHORTEST_QUOTE = 20  # a shorter question can be part of any prompt by chance
 _PATIENCE = 2.0  # for another run to send its question by itself. It cannot while it waits for the request that is held
 _PAUSE = 0.02
 _ADVICE = "If runs share a queue, wrap each job in bind_to_run"
-
-bound_run: ContextVar[Run[Any] | None] = ContextVar("runlog_bound_run", default=None)
-"""The run to which the program has bound the caller."""
 
 _lock = threading.Lock()
 _turns: weakref.WeakKeyDictionary[Run[Any], set[int]] = weakref.WeakKeyDictionary()
