@@ -233,7 +233,7 @@ class Deaths:
         steps: set[Any] = set()
         send = Writer._send
 
-        async def send_or_die(writer: Writer, events: list[bytes]) -> None:
+        async def send_or_die(writer: Writer, events: list[bytes], *, was_shared: bool) -> None:
             last, append = json.loads(events[-1]), writer._queue[0]
             is_point = last["type"] in ("RAW", "RUN_FINISHED") and (append.stored or append.joins_next)
             if is_point and self.run and writer is self.run._execution.writer:
@@ -245,7 +245,7 @@ class Deaths:
                 record = last.get("event", {})
                 names = [(edge, record.get(edge, "%graph")) for edge in ("begin", "step")]
                 steps.update((self.run.run_id, *name) for name in names if not name[1].startswith("%graph"))
-            await send(writer, events)
+            await send(writer, events, was_shared=was_shared)
 
         monkeypatch.setattr(Writer, "_send", send_or_die)
         monkeypatch.setattr(_Commit, "join", lambda *_: False)  # there is a point between each two commits
