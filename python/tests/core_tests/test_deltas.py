@@ -85,3 +85,11 @@ async def test_long_texts_stay_within_the_limits_of_proxies(stage: Stage, monkey
     assert len(deltas) < 50
     assert max(map(len, deltas)) < 100_000
     assert max(sizes) < 1_000_000
+
+
+async def test_a_defect_in_an_append_releases_the_run(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    before_each_append(monkeypatch, lambda _: 1 / 0)
+    outcome = await asyncio.wait_for(stage.log.record(lambda run: run.step("model", lambda _: 1)), 60)
+    assert outcome.status == "released"
+    assert outcome.error
+    assert isinstance(outcome.error.__cause__, ZeroDivisionError)

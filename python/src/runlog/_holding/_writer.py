@@ -315,6 +315,12 @@ class Writer:
                     continue
                 if not append.stored[0].done():
                     append.stored[0].set_exception(error)
+            except Exception as defect:  # otherwise the steps would wait for ever, while the lease is renewed
+                failure = RunlogError("internal", f"an append has raised {type(defect).__name__}")
+                failure.__cause__, self._broken = defect, True
+                self._hold.stop(failure)
+                self._drop_queue()
+                return
             for one in sent:
                 for stored in one.stored:
                     if not stored.done():
