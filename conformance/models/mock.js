@@ -1,12 +1,13 @@
 // A scripted model behind the wire formats of OpenAI (Chat Completions and Responses), Anthropic and Gemini. It needs no packages, so
 // the tests of Python use it, too: `node mock.js` prints its address, and ends when its input closes.
 //
-//   PUT /scripts/NAME    { turns: [{ reasoning, text, calls: [{ name, args, id }] }], faults: [] }
+//   PUT /scripts/NAME    { turns: [{ before, reasoning, text, calls: [{ name, args, id }] }], faults: [] }
 //   GET /scripts/NAME    { requests: [{ path, headers, body }] }
 //   POST /NAME/…         a request to the model. The end of the path selects the format
 //
 // A request gets the turn for the number of rounds of tool results after its last user message. The last turn repeats. Texts can
-// contain {n} (the number of the request), {question}, {system} and {results}. Each request uses up one fault:
+// contain {n} (the number of the request), {question}, {system} and {results}. `before` has items, blocks or parts in the provider's own
+// form, with which the answer begins. Each request uses up one fault:
 //
 //   null                       none
 //   { status, headers, body }  this answer
@@ -67,8 +68,9 @@ const responses = {
       items: items.map(({ role, content, type, output }) => (role === "user" ? { user: textIn(content) } : type === "function_call_output" ? { result: textIn(output) } : {})),
     };
   },
-  answer({ reasoning, text, calls }, n, { model, instructions = null, tools = [] }) {
+  answer({ before, reasoning, text, calls }, n, { model, instructions = null, tools = [] }) {
     const output = [
+      ...before,
       ...(reasoning ? [{ id: `rs_${n}`, type: "reasoning", summary: [{ type: "summary_text", text: reasoning }], encrypted_content: `gAAAAA${n}` }] : []),
       ...(text ? [{ id: `msg_${n}`, type: "message", status: "completed", role: "assistant", phase: "final_answer", content: [{ type: "output_text", text, annotations: [], logprobs: [] }] }] : []),
       ...calls.map(({ name, args, id }, i) => ({ id: `fc_${n}_${i}`, type: "function_call", status: "completed", call_id: id ?? `call_${n}_${i}`, name, arguments: JSON.stringify(args) })),
@@ -77,6 +79,7 @@ const responses = {
     const whole = { id: `resp_${n}`, object: "response", created_at: 1_700_000_000, status: "completed", error: null, incomplete_details: null, instructions, model, output, tools, usage, novelty: { kept: true } };
     const begun = { ...whole, status: "in_progress", output: [], usage: null };
     const eventsOf = (item) => {
+      if (before.includes(item)) return [{}, []];
       const [part] = item.content ?? item.summary ?? [];
       const texts = (type, whole, member, at) => [...pieces(whole).map((delta) => ({ type: `response.${type}.delta`, ...at, delta })), { type: `response.${type}.done`, ...at, [member]: whole }];
       const inPart = (type, textType, at) => [{ type: `response.${type}.added`, ...at, part: { ...part, text: "" } }, ...texts(textType, part.text, "text", at), { type: `response.${type}.done`, ...at, part }];
@@ -110,8 +113,9 @@ const anthropic = {
       return role !== "user" ? [{}] : [...results, ...(textIn(content) ? [{ user: textIn(content) }] : [])];
     }),
   }),
-  answer({ reasoning, text, calls }, n, { model = "claude" }) {
+  answer({ before, reasoning, text, calls }, n, { model = "claude" }) {
     const content = [
+      ...before,
       ...(reasoning ? [{ type: "thinking", thinking: reasoning, signature: `signed-${n}` }] : []),
       ...(text ? [{ type: "text", text }] : []),
       ...calls.map(({ name, args, id }, i) => ({ type: "tool_use", id: id ?? `toolu_${n}_${i}`, name, input: args })),
@@ -122,9 +126,10 @@ const anthropic = {
     const deltas = (type, member, whole) => pieces(whole).map((piece) => ({ type, [member]: piece }));
     const partsOf = (block) => ({
       thinking: () => [{ thinking: "", signature: "" }, [...deltas("thinking_delta", "thinking", block.thinking), { type: "signature_delta", signature: block.signature }]],
-      text: () => [{ text: "" }, deltas("text_delta", "text", block.text)],
+      text: () => [{ text: "", citations: undefined }, [...(block.citations ?? []).map((citation) => ({ type: "citations_delta", citation })), ...deltas("text_delta", "text", block.text)]],
+      compaction: () => [{ content: null }, [{ type: "compaction_delta", content: block.content }]],
       tool_use: () => [{ input: {} }, deltas("input_json_delta", "partial_json", JSON.stringify(block.input))],
-    })[block.type]();
+    })[block.type.replace("server_", "")]?.() ?? [{}, []];
     const frames = [
       { type: "message_start", message: { ...whole, content: [], stop_reason: null, usage: { ...usage, output_tokens: 1 } } },
       { type: "ping" },
@@ -148,7 +153,7 @@ const gemini = {
       return role === "model" ? [{}] : results.length > 0 ? results : [{ user: textIn(parts) }];
     }),
   }),
-  answer({ reasoning, text, calls }, n) {
+  answer({ before, reasoning, text, calls }, n) {
     const usageMetadata = { promptTokenCount: 100, cachedContentTokenCount: 60, candidatesTokenCount: 15, thoughtsTokenCount: 5, totalTokenCount: 120 };
     const chunk = (parts, finishReason) => ({
       candidates: [{ content: { role: "model", parts }, finishReason, index: 0 }],
@@ -156,7 +161,7 @@ const gemini = {
     });
     const signature = { thoughtSignature: btoa(`signed-${n}`) };
     const last = calls.length > 0 ? calls.map((functionCall, i) => ({ functionCall, ...(i === 0 && signature) })) : [{ text: "", ...signature }];
-    const partsOf = (split) => [...split(reasoning).map((text) => ({ text, thought: true })), ...split(text).map((text) => ({ text }))];
+    const partsOf = (split) => [...before, ...split(reasoning).map((text) => ({ text, thought: true })), ...split(text).map((text) => ({ text }))];
     const chunks = [...partsOf(pieces).map((part) => chunk([part])), chunk(last, "STOP")];
     return { whole: chunk([...partsOf((whole) => (whole ? [whole] : [])), ...last], "STOP"), frames: plain(chunks, "\r\n\r\n"), chunks };
   },
@@ -171,7 +176,7 @@ function turnOf(turns, { system, items }, n) {
   const rounds = after.filter(({ result }, i) => result !== undefined && after[i - 1]?.result === undefined).length;
   const values = { n, system, question: items[asked]?.user, results: after.flatMap(({ result }) => result ?? []).join(", ") };
   const fill = (_, value) => (typeof value === "string" ? value.replace(/\{(n|system|question|results)\}/g, (_, name) => values[name]) : value);
-  return { calls: [], ...JSON.parse(JSON.stringify(turns[Math.min(rounds, turns.length - 1)]), fill) };
+  return { before: [], calls: [], ...JSON.parse(JSON.stringify(turns[Math.min(rounds, turns.length - 1)]), fill) };
 }
 
 const forms = {

@@ -60,7 +60,7 @@ export const optionNames = /** @type {const} */ ({
   runlogPersistence: [...client, "prefix"],
   durability: ["attach", "offset"],
   createDurableFetch: ["fetch", "retry", "timeoutMs", "silent", "storeInstructions"],
-  historyFor: ["maxChars", "thinking"],
+  historyFor: ["maxChars", "thinking", "model"],
 });
 
 /** @typedef {keyof typeof optionNames} Taker a function with options, or an option with members */

@@ -14,6 +14,8 @@ import { framesOf } from "./sse.js";
  * @property {string[]} [echoed] the members that have repeated the request, and are null
  * @property {string} [signedWith] for Anthropic: the digest of the system prompt and the tools
  * @property {true} [textOnly] the prompt had no attachment, so the answer does not show that the provider accepts one
+ * @property {string} [model] as the request has named it
+ * @property {string} [messageId] the ids of its messages begin with this. A silent answer has none
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
  */
 
@@ -122,7 +124,7 @@ function tokensOf({ format, body: asked }, body) {
 }
 
 /**
- * @param {ModelRequest} request
+ * @param {Pick<ModelRequest, "format">} request
  * @param {Answer} answer
  */
 export const bodyOf = ({ format }, { body, frames = [] }) => body ?? format.bodyOf(frames);

@@ -38,7 +38,8 @@ export const anthropic = {
   bodyOf(frames) {
     const usage = emptyObject();
     for (const frame of frames) overlay(usage, frame.message?.usage ?? frame.usage ?? {});
-    return { ...frames[0]?.message, content: frames.filter(({ type }) => !type).map(blockOf), usage };
+    const message = frames[0]?.message; // it has the content if code at the provider calls a tool
+    return { ...message, content: [...objectsIn(message?.content), ...frames.filter(({ type }) => !type).map(blockOf)], usage };
   },
   isAnswer: ({ content }) => Array.isArray(content),
   piecesOf: ({ content }) => objectsIn(content).flatMap(piecesIn),
@@ -52,10 +53,11 @@ export const anthropic = {
 /** blockOf applies the deltas of a stored block. `json` is the input of a call as the model has written it. @param {Json} frame */
 function blockOf({ content_block, deltas }) {
   const block = { ...content_block };
-  for (const { text, signature, partial_json } of objectsIn(deltas)) {
-    if (text) block.text = (block.text ?? "") + text;
-    if (signature) block.signature = signature;
-    if (partial_json) block.json = (block.json ?? "") + partial_json;
+  for (const { type, ...delta } of objectsIn(deltas)) {
+    const member = texts.get(type), name = member === "partial_json" ? "json" : member;
+    if (member && name) block[name] = (block[name] ?? "") + delta[member];
+    else if (delta.citation) block.citations = [...objectsIn(block.citations), delta.citation];
+    else for (const [other, value] of Object.entries(delta)) if (value !== null) block[other] = value;
   }
   return block.json ? { ...block, input: parsed(block.json) } : block;
 }

@@ -4,6 +4,8 @@ import { checkOptions } from "../option-names.js";
 import { flagOf, wrong } from "../options.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { objectsIn, textIn } from "./format.js";
+import { withOriginals } from "./originals.js";
+import { promptForms } from "./prompt-forms.js";
 import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
 
 /** @typedef {import("./format.js").Json} Json */
@@ -11,7 +13,7 @@ import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thin
 /** The limits of the cluster's export. */
 const minChars = 1000, mostChars = 10_000_000;
 
-/** @type {Record<string, (exported: { messages: Json[], system?: string }) => object>} */
+/** @type {Record<string, (exported: { messages: Json[], system?: string }) => Json>} */
 const forms = {
   openai: ({ messages }) => ({ messages }),
   responses: ({ messages }) => ({ input: messages.flatMap(itemsOf) }),
@@ -21,22 +23,30 @@ const forms = {
 
 /** @type {typeof import("../../models.js").historyFor} */
 export async function historyFor(run, api, options) {
-  const scope = scopeOf(run), { maxChars = mostChars, thinking } = checkOptions("historyFor", options);
+  const scope = scopeOf(run), { maxChars = mostChars, thinking, model } = checkOptions("historyFor", options);
   if (!Object.hasOwn(forms, api)) throw wrong("the second argument of historyFor", '"openai", "responses", "anthropic" or "gemini"', api);
   if (!Number.isInteger(maxChars) || maxChars < minChars || maxChars > mostChars) throw wrong("maxChars", `a whole number from ${minChars} to ${mostChars}`, maxChars);
+  if (model !== undefined && (typeof model !== "string" || model === "")) throw wrong("model", "the name of a model", model);
   const withThinking = flagOf("thinking", thinking ?? true) ?? false;
   await scope.ready();
   const steps = /** @type {any} */ (run)[stepsMember], exported = await steps.exported(api === "anthropic" ? api : "openai", maxChars);
+  /** @type {() => Promise<Json[]>} */
+  const conversationOf = async () => /** @type {any} */ (run).messages ?? (await run.history()).messages;
   if (exported.messages.some((/** @type {Json} */ message) => attachmentsOf(message).some(contentOf))) {
-    const messages = /** @type {any} */ (run).messages ?? (await run.history()).messages;
+    const messages = await conversationOf();
     leaveOut(exported.messages, messages, await steps.rejected(messages));
   }
-  if (api === "anthropic" && hasThinking(exported.messages)) {
-    const conversation = withThinking ? (await run.history()).messages : undefined;
-    if (conversation && (await isAsSigned(exported.messages, conversation))) expectThinking(steps, exported.messages, conversation);
-    else exported.messages = withoutThinking(exported.messages);
+  const history = forms[api](exported), form = promptForms[api];
+  if (model) {
+    const conversation = await conversationOf();
+    history[form.list] = await steps.keep(() => withOriginals(history[form.list], { form, model, conversation, earlier: steps.earlierRecords }));
   }
-  return /** @type {any} */ (forms[api](exported));
+  if (api === "anthropic" && hasThinking(history.messages)) {
+    const conversation = withThinking ? (await run.history()).messages : undefined;
+    if (conversation && (await isAsSigned(history.messages, conversation))) expectThinking(steps, history.messages, conversation);
+    else history.messages = withoutThinking(history.messages);
+  }
+  return /** @type {any} */ (history);
 }
 
 /**

@@ -9,7 +9,7 @@ import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refus
 import { digestsOf, namesIn } from "./names.js";
 import { isTextOnly, withoutKeys } from "./request.js";
 import { Speaker } from "./speaker.js";
-import { continueThread, expectStale, setupOf, signedOf } from "./thinking.js";
+import { continueThread, expectStale, setupOf, signedIn } from "./thinking.js";
 import { expectCalls, forgetCalls, isInTool, unansweredIn } from "./tools.js";
 
 /**
@@ -104,14 +104,16 @@ export class ModelCall {
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
     if (isTextOnly(request)) attempt.mark = { textOnly: true };
     try {
-      const speaker = this.#isSilent ? undefined : new Speaker(attempt, request.format === anthropic ? await signedOf(this.#scope, request.body) : undefined);
-      if (this.#settings.storeInstructions) await attempt.storeInstructions({ model: modelInPath.exec(request.url.pathname)?.[1], ...request.body });
+      const speaker = this.#isSilent ? undefined : new Speaker(attempt), model = request.body.model ?? modelInPath.exec(request.url.pathname)?.[1];
+      if (this.#settings.storeInstructions) await attempt.storeInstructions({ model, ...request.body });
       stop.signal.throwIfAborted();
       const response = await this.#send(stop.signal);
       if (!response.ok) throw await refusalOf(response);
       if (isEventStream(request, response)) this.#open(keptHeaders(response));
       const answer = await readAnswer(request, response, attempt.step, speaker, speaker && unansweredIn(this.#steps));
       if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
+      if (request.format === anthropic) speaker?.sign(await signedIn(this.#scope, request.body, bodyOf(request, answer)));
+      if (speaker) Object.assign(answer, { model, messageId: attempt.id });
       this.#own = JSON.parse(JSON.stringify({ ...answer, headers: this.#head ?? answer.headers, signedWith: this.#setup, ...attempt.mark }));
       return attempt.fitted(/** @type {Answer} */ (this.#own));
     } catch (error) {

@@ -1,20 +1,16 @@
 import { callEvents } from "../steps/events.js";
-import { signedAfterKey, signedWithKey } from "./thinking.js";
 
 /** Speaker writes one answer of a model into the conversation. */
 export class Speaker {
   #attempt;
-  #signed;
+  /** The ids of the messages with Anthropic's thinking, by signature. @type {Map<unknown, string>} */
+  #signed = new Map();
   #messages = 0;
   /** @type {{ id: string, kind: string, block: unknown } | undefined} */
   #last;
 
-  /**
-   * @param {import("../steps/attempt.js").Attempt} attempt
-   * @param {{ messages: string, setup: string }} [signed] for Anthropic: the digests of the request
-   */
-  constructor(attempt, signed) {
-    this.#signed = signed;
+  /** @param {import("../steps/attempt.js").Attempt} attempt */
+  constructor(attempt) {
     this.#attempt = attempt;
   }
 
@@ -31,7 +27,8 @@ export class Speaker {
     if (!delta && !signature && !redacted) return;
     if (this.#last?.kind !== kind || this.#last.block !== block) this.#last = { id: this.#nextId(), kind, block };
     const { id } = this.#last;
-    this.#attempt.say(kind, id, delta, kind === "REASONING" ? this.#metadataOf(block, redacted) : undefined);
+    this.#attempt.say(kind, id, delta, redacted ? { "ai-sdk": { providerMetadata: { anthropic: { redactedData: redacted } } } } : undefined);
+    if (signature || redacted) this.#signed.set(signature || redacted, id);
     if (signature) this.#attempt.emit({ type: "REASONING_ENCRYPTED_VALUE", subtype: "message", entityId: id, encryptedValue: signature });
   }
 
@@ -44,15 +41,9 @@ export class Speaker {
     for (const { id, name, args } of calls) this.#attempt.emit(...callEvents({ parentMessageId, toolCallId: id, toolCallName: name, args }));
   }
 
-  /**
-   * @param {unknown} block
-   * @param {string | undefined} redactedData
-   */
-  #metadataOf(block, redactedData) {
-    if (!this.#signed) return undefined;
-    // Thinking after a block that the conversation lacks, such as a search of the provider, fits no history.
-    const signedAfter = block === this.#messages - 1 ? this.#signed.messages : "none";
-    return { [signedAfterKey]: signedAfter, [signedWithKey]: this.#signed.setup, ...(redactedData && { "ai-sdk": { providerMetadata: { anthropic: { redactedData } } } }) };
+  /** sign adds metadata to Anthropic's thinking. @param {Map<unknown, Record<string, string>>} metadata by signature */
+  sign(metadata) {
+    for (const [signature, id] of this.#signed) this.#attempt.endWith(id, { ...metadata.get(signature) });
   }
 
   #nextId() {

@@ -7,9 +7,9 @@ import { canonical, objectsIn, textIn } from "./format.js";
 /** @typedef {import("./format.js").Json} Json */
 
 /** The member of the metadata of a reasoning message that has the digest of the messages before it. */
-export const signedAfterKey = "runlog.signedAfter";
+const signedAfterKey = "runlog.signedAfter";
 /** The same for the digest of the system prompt and the tools. */
-export const signedWithKey = "runlog.signedWith";
+const signedWithKey = "runlog.signedWith";
 
 /** @param {Json} block */
 const isThinking = ({ type }) => type === "thinking" || type === "redacted_thinking";
@@ -47,11 +47,32 @@ async function digestOf(scope, { messages, thread }) {
 export const setupOf = ({ system, tools }) => digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
 
 /**
- * signedOf returns the digests of what the thinking in the answer to a request is signed with.
+ * signedIn returns the metadata for the thinking of an answer, by signature. It has the digests of what that is signed with.
  * @param {object} scope
  * @param {Json} request
+ * @param {Json} answer
  */
-export const signedOf = async (scope, request) => ({ messages: await digestOf(scope, request), setup: await setupOf(request) });
+export async function signedIn(scope, request, { content }) {
+  const messages = [{ role: "assistant", content }], metadata = new Map();
+  if (!hasThinking(messages)) return metadata;
+  const setup = await setupOf(request);
+  for await (const [signature, before] of thinkingIn(messages, await digestOf(scope, request))) metadata.set(signature, { [signedAfterKey]: before, [signedWithKey]: setup });
+  return metadata;
+}
+
+/**
+ * thinkingIn yields each signature, with the digest of all up to the last other block before it.
+ * @param {Json[]} messages
+ * @param {string} all the digest of what comes before the messages
+ */
+async function* thinkingIn(messages, all) {
+  let beforeThinking = all;
+  for (const block of blocksOf(messages)) {
+    all = await continued(all, block);
+    if (isThinking(block)) yield [block.signature ?? block.data, beforeThinking];
+    else beforeThinking = all;
+  }
+}
 
 /**
  * continueThread takes an answer that a later request may continue, without its messages. The SDK's tool runner does that.
@@ -98,7 +119,7 @@ const histories = new WeakMap();
  * expectThinking says that the requests of a run can have the thinking of an export.
  * @param {object} steps
  * @param {Json[]} exported
- * @param {Json[]} conversation the same as AG-UI messages. On a new host, it also has the run's own thinking
+ * @param {Json[]} conversation the same as AG-UI messages
  */
 export function expectThinking(steps, exported, conversation) {
   const setups = bySignature(conversation, signedWithKey), known = histories.get(steps) ?? new Map();
@@ -140,11 +161,6 @@ export async function withoutStaleThinking(steps, { body, headers: given }) {
  */
 export async function isAsSigned(exported, conversation) {
   const signed = bySignature(conversation, signedAfterKey);
-  let all = "", beforeThinking = "";
-  for (const block of blocksOf(exported)) {
-    if (isThinking(block) && (signed.get(block.signature ?? block.data) ?? beforeThinking) !== beforeThinking) return false;
-    all = await continued(all, block);
-    if (!isThinking(block)) beforeThinking = all;
-  }
+  for await (const [signature, before] of thinkingIn(exported, "")) if ((signed.get(signature) ?? before) !== before) return false;
   return true;
 }

@@ -1,5 +1,6 @@
 import { readRejected } from "../attachments.js";
 import { Clock } from "../clock.js";
+import { EarlierRecords } from "../earlier-records.js";
 import { RunlogError, hasCode } from "../error.js";
 import { readExport } from "../history.js";
 import { jobsLevel, retriesLevel } from "../level.js";
@@ -79,6 +80,7 @@ export class Steps {
     this.#options = options;
     this.runId = hold.runId;
     this.spans = new Spans(hold);
+    this.earlierRecords = new EarlierRecords(nodes, hold);
     this.#root = new Scope(this, hold.signal);
     const { input, draining, level, tenant } = options, path = this.#path;
     this.#root.crash = (error) => path.abort(error);

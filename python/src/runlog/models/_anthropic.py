@@ -1,5 +1,7 @@
 """The Messages API of Anthropic."""
 
+import contextlib
+import json
 from collections.abc import Iterator
 
 from .._events import Json, to_text
@@ -122,10 +124,25 @@ def _add(deltas: list[Json], delta: Json) -> None:
         deltas.append({**delta})
 
 
+def content_of(entries: list[Json]) -> list[Json]:
+    """Returns the blocks of a stored stream."""
+    whole = [block for entry in entries for block in (entry.get("message") or {}).get("content") or ()]
+    return whole + [_block_of(entry["content_block"], entry["deltas"]) for entry in entries if "deltas" in entry]
+
+
 def _block_of(begun: Json, deltas: list[Json]) -> Json:
-    """Adds the text and the signature to a block."""
-    added = {name: delta[name] for delta in deltas for name in ("text", "signature") if name in delta}
-    return begun | {name: (begun.get(name) or "") + value for name, value in added.items()}
+    block = {**begun}
+    for delta in deltas:
+        if (member := _JOINED.get(delta["type"])) == "partial_json":
+            with contextlib.suppress(ValueError):  # the input is empty or cut off
+                block["input"] = json.loads(delta[member])
+        elif member:
+            block[member] = (block.get(member) or "") + delta[member]
+        elif delta.get("citation"):
+            block["citations"] = [*(block.get("citations") or ()), delta["citation"]]
+        else:
+            block |= {name: value for name, value in delta.items() if name != "type" and value is not None}
+    return block
 
 
 def _call_of(block: Json, deltas: list[Json]) -> Call:

@@ -9,9 +9,12 @@ from typing import Any, Literal, get_args
 from .._attachments import attachments_of, read_rejected
 from .._cluster._nodes import thread_path
 from .._conversation import LEFT_OUT
+from .._earlier_records import EarlierRecords
 from .._errors import RunlogError
 from .._events import Json
 from .._run import Run
+from ._originals import with_originals
+from ._prompt_forms import PROMPT_FORMS
 from ._thinking import EarlierThinking, is_as_signed, without_thinking
 from ._wire import objects_in, texts_of
 
@@ -22,7 +25,7 @@ _DATA_URL = re.compile(r"data:([^;,]*)[^,]*;base64,(.*)", re.DOTALL)
 
 
 async def history_for(
-    run: Run[Any], format: Format, *, max_chars: int = _MAX_CHARS, thinking: bool = True
+    run: Run[Any], format: Format, *, model: str | None = None, max_chars: int = _MAX_CHARS, thinking: bool = True
 ) -> dict[str, Any]:
     """Returns the conversation up to the user's message, as members of a request. Each host gets the same.
 
@@ -34,6 +37,11 @@ async def history_for(
     Each call of a tool has a result. A note replaces an attachment that a provider has rejected in an earlier run.
     With `max_chars`, the oldest messages are left out.
 
+    `model` is the model that you will ask, as your requests name it. It gets its own answers back as it has sent them:
+    with ids, signatures, reasoning, phases, compaction and the provider's own tools. Gemini and DeepSeek need that.
+    `max_chars` does not count these. OpenAI's reasoning is kept only if it has `encrypted_content`, because a reference
+    can expire.
+
     The thinking of Anthropic is left out if the messages before it differ from those that were sent. The transport
     drops it if the system prompt or the tools have changed, except from requests that are signed for AWS. Set
     `thinking=False` if you change the history.
@@ -42,6 +50,8 @@ async def history_for(
         raise ValueError(f"the format of a history is one of {get_args(Format)}, not {format!r}")
     if not isinstance(run, Run):
         raise TypeError(f"history_for takes the argument of an agent, not {type(run).__name__}")
+    if model is not None and not (isinstance(model, str) and model):
+        raise TypeError(f"model must be the name of a model, not {model!r}")
     nodes, hold = run._execution.nodes, run._execution.hold
     export = "anthropic" if format == "anthropic" else "openai"
     query = {"head": hold.first_run_id, "at": 1, "format": export, "maxChars": max_chars}
@@ -51,15 +61,23 @@ async def history_for(
     messages: list[Json] = envelope["messages"]
     if rejected := await run._on_host(read_rejected(run._execution, run.messages)):
         _leave_out(messages, run.messages, rejected)
+    history, form = _in_form(format, messages, envelope.get("system")), PROMPT_FORMS[format]
+    if model:
+        restoring = with_originals(history[form.member], form, model, run.messages, EarlierRecords(run._execution))
+        history[form.member] = await run._on_host(restoring)
+    if format == "anthropic" and not (thinking and is_as_signed(history["messages"], run.messages)):
+        history["messages"] = without_thinking(history["messages"])
+    elif format == "anthropic":
+        EarlierThinking.of(run._execution).expect(run.messages)
+    return history
+
+
+def _in_form(format: Format, messages: list[Json], system: str | None) -> Json:
     if format == "responses":
         return {"input": [item for message in messages for item in _items_of(message)]}
     if format == "gemini":
         return _for_gemini(messages)
-    if format == "anthropic" and not (thinking and is_as_signed(messages, run.messages)):
-        messages = without_thinking(messages)
-    elif format == "anthropic":
-        EarlierThinking.of(run._execution).expect(run.messages)
-    return {"messages": messages} | ({"system": envelope["system"]} if envelope.get("system") else {})
+    return {"messages": messages} | ({"system": system} if system else {})
 
 
 def _leave_out(exported: list[Json], conversation: list[Json], rejected: set[str]) -> None:

@@ -94,9 +94,10 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         attempt.mark = {"textOnly": True} if request.is_text_only() else {}
         if settings.stores_instructions:
             execution.store_instructions(attempt.name, {"model": request.model, **request.body})
+        origin = {} if is_silent else {"model": request.model, "messageId": attempt.text.id}
         exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
         with _counting(attempt, exchange):
-            stored = await send(exchange)
+            stored = await send(exchange) | origin
         _replace_repeated_ids(request.body, stored, step.key)
         _give_ids(request, stored, scopes.call_ids, step.key)
         for call in () if is_silent else calls_in(request, stored):
