@@ -37,7 +37,7 @@ export declare function createDurableFetch(options?: DurableFetchOptions): typeo
  * these in another step. If the agent or the step ends while a step of the job waits, that step throws `run_ended`.
  *
  * The jobs of p-queue 6, and so those of LangChain's `maxConcurrency`, need no binding in Node.js: this module extends the queue's `add`.
- * The queue must be imported before the agent begins, and must not be part of a bundle.
+ * The queue must not be part of a bundle. If you use p-queue yourself, import it before the agent begins.
  *
  * @example
  * await queue.add(bindToRun(() => openai.responses.create({ model, input })));

@@ -1,8 +1,11 @@
 // Queues that runs share.
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { createRequire } from "node:module";
+import process from "node:process";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { cluster, mock, play, recordsOf, said } from "./stage.js";
 import { ChatOpenAI } from "@langchain/openai";
 import { bindToRun, durableFetch, durableTool } from "@runlog/client/models";
@@ -28,11 +31,11 @@ function barrier(count) {
 }
 
 /** together serves some users at the same time, and returns the result and the conversation of each. */
-function together(names, answer) {
+function together(names, answer, laterMessagesOf = () => []) {
   const { log } = cluster, agent = crypto.randomUUID(), begun = barrier(names.length), ended = barrier(names.length);
   void log.serve(async (run) => (await begun(), answer(run.messages[0].content, run).catch(({ message }) => message).finally(ended)), { agent, concurrency: names.length, result: true });
   return Promise.all(names.map(async (content) => {
-    const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content }] }, { agent, threadId: agent + content });
+    const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content }, ...laterMessagesOf(content)] }, { agent, threadId: agent + content });
     return [await log.result(runId), ...said(await log.history(agent + content)).slice(1)];
   }));
 }
@@ -95,6 +98,14 @@ it("a job that is not bound is refused if it has the question of a run that wait
   assert.equal(model.requests.length, 1);
 });
 
+it("a job that is not bound is refused if it has an equal question, but the conversation of a run that waits", async () => {
+  const model = mock.script(), add = newQueue(), { completions } = (await clients.openai({ url: model.url, fetch: durableFetch })).chat;
+  const agreeing = (user) => [{ id: "a", role: "assistant", content: `Shall I read the "diary" of ${user}?\n` }, { id: "y", role: "user", content: "Yes" }];
+  const results = await together(["Ann", "Bob"], (_, { messages }) => add(async () => (await completions.create({ model: "m", messages })).id), agreeing);
+  assert.match(results.map(([result]) => result).sort().join("\n"), /^400 runlog: a queue that runs share.*\nchatcmpl-1$/);
+  assert.equal(model.requests.length, 1);
+});
+
 it("a prompt may equal the question of another run if it is bound, or if that run asks by itself", async () => {
   const model = mock.script(echo), sent = Promise.withResolvers();
   const [[result]] = await together(["Ann", "Continue"], async (user) => {
@@ -143,4 +154,9 @@ it("a queue that an agent imports causes a warning, and is followed after the fi
   });
   assert.deepEqual(results.map((lines) => lines.toSpliced(1, 1)), ownAnswers);
   assert.match(warn.mock.calls.map((call) => call.arguments).join(), /p-queue was imported/);
+});
+
+it("LangChain's queue keeps its first jobs in their runs if an agent imports LangChain", async () => {
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, [`${import.meta.dirname}/late-import.js`, cluster.url, mock.script(echo).url, ...users]);
+  assert.deepEqual([JSON.parse(stdout), stderr], [users.map((user) => [`For dear ${user}`]), ""]);
 });

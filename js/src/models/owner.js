@@ -26,18 +26,22 @@ export function warnOutsideRuns(what) {
  * @param {{ steps: object, scope: import("../steps/scope.js").Scope }} caller
  * @param {import("./request.js").ModelRequest} request
  */
-export async function isOfOtherRun({ steps, scope }, { format, body }) {
+export async function isOfOtherRun({ steps, scope }, { format, body, text }) {
   const inputs = format.inputsOf(body), at = inputs.findLastIndex((input) => "asks" in input), last = inputs[at], turn = inputs.length - 1 - at;
   const own = workingAgents.get(steps);
   if (!own || !last || !("asks" in last)) return false;
-  if (quotes(last.asks, questionOf(own))) {
+  const hasOwnQuestion = quotes(last.asks, lastTextOf(own, "user"));
+  if (hasOwnQuestion && !turns.get(steps)?.has(turn)) {
     turns.set(steps, (turns.get(steps) ?? new Set()).add(turn));
     return false;
   }
   if (isBound() || !turns.has(steps)) return false;
   const suspects = [...workingAgents].filter(([others, other]) => {
     const isFamily = other.callerRunId === own.runId || own.callerRunId === other.runId; // they pass texts to each other
-    return !isFamily && !turns.get(others)?.has(turn) && quotes(last.asks, questionOf(other));
+    if (isFamily || turns.get(others)?.has(turn) || !quotes(last.asks, lastTextOf(other, "user"))) return false;
+    // Two users can both say "yes". Then the answer before that shows the conversation.
+    const answer = JSON.stringify(lastTextOf(other, "assistant")).slice(1, -1);
+    return !hasOwnQuestion || (answer.length >= shortestQuote && text.includes(answer) && !JSON.stringify(own.messages).includes(answer));
   });
   if (suspects.length === 0) return false;
   const isWaiting = () => suspects.some(([others]) => !turns.get(others)?.has(turn)), letGo = scope.keepRun();
@@ -46,8 +50,11 @@ export async function isOfOtherRun({ steps, scope }, { format, body }) {
   return isWaiting();
 }
 
-/** @param {{ messages?: unknown }} context */
-const questionOf = ({ messages }) => textIn(objectsIn(messages).findLast(({ role }) => role === "user")?.content);
+/**
+ * @param {{ messages?: unknown }} context
+ * @param {string} role
+ */
+const lastTextOf = ({ messages }, role) => textIn(objectsIn(messages).findLast((message) => message.role === role)?.content);
 
 /**
  * @param {string} prompt

@@ -16,12 +16,26 @@ export function bindToRun(fn) {
 /** @type {WeakSet<object>} */
 const extended = new WeakSet();
 
+const { process } = /** @type {any} */ (globalThis);
+let hasLooked = false;
+
+/** loadLangChainsQueue loads that small module if the program has LangChain.js, which it may import only inside an agent. @param {any} loader */
+function loadLangChainsQueue({ createRequire }) {
+  hasLooked = true;
+  try {
+    createRequire(createRequire(process.argv[1]).resolve("@langchain/core/package.json"))("p-queue");
+  } catch {
+    // The program has none.
+  }
+}
+
 /**
  * followQueues makes the jobs of p-queue 6 keep their run. LangChain.js has that queue inside each model, where a program cannot bind
  * the jobs. The cache of `require` has each copy, also after an `import`, but not the one in a bundle.
  */
 export function followQueues() {
-  const modules = /** @type {any} */ (globalThis).process?.getBuiltinModule?.("node:module")?._cache ?? {};
+  const loader = process?.getBuiltinModule?.("node:module"), modules = loader?._cache ?? {};
+  if (loader && !hasLooked) loadLangChainsQueue(loader);
   for (const path of Object.keys(modules)) {
     const queue = /[\\/]p-queue[\\/]dist[\\/]index\.js$/.test(path) ? modules[path]?.exports?.default?.prototype : undefined, add = queue?.add;
     if (typeof add !== "function" || extended.has(queue)) continue;

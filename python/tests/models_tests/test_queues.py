@@ -62,7 +62,7 @@ async def workers() -> AsyncIterator[Workers]:
         workers.task.cancel()
 
 
-async def ann_and_bob(stage: Stage, answer: Any, *, ann_has_ended: bool = False) -> Any:
+async def ann_and_bob(stage: Stage, answer: Any, *, ann_has_ended: bool = False, input_of: Any = str) -> Any:
     """Returns the outcome of Bob's run, which has the stage's thread. Ann has got her answer before."""
     answered, may_end = asyncio.Event(), asyncio.Event()
 
@@ -74,12 +74,12 @@ async def ann_and_bob(stage: Stage, answer: Any, *, ann_has_ended: bool = False)
     async def bob(_: runlog.Run) -> Any:
         return await answer("Bob")
 
-    first = asyncio.create_task(stage.take(ann, await stage.ask("Ann", thread_id=f"{stage.thread_id}:ann")))
+    first = asyncio.create_task(stage.take(ann, await stage.ask(input_of("Ann"), thread_id=f"{stage.thread_id}:ann")))
     await answered.wait()
     if ann_has_ended:
         may_end.set()
         await first
-    outcome = await stage.turn(bob, "Bob")
+    outcome = await stage.turn(bob, input_of("Bob"))
     may_end.set()
     await first
     return outcome
@@ -216,3 +216,19 @@ async def test_many_jobs_of_an_ended_run_leave_the_queue(stage: Stage, workers: 
 
     await stage.turn(agent)
     assert all(await asyncio.wait_for(asyncio.gather(*map(workers.in_task, jobs)), 20))
+
+
+async def test_an_equal_question_in_the_conversation_of_a_run_that_waits(
+    stage: Stage, providers: Providers, workers: Workers
+) -> None:
+    model = providers.model()
+
+    def agreeing(user: str) -> dict[str, Any]:
+        offer = {"id": "a", "role": "assistant", "content": f'Shall I read the "diary" of {user}? 📖\n'}
+        return {"messages": [offer, {"id": "y", "role": "user", "content": "Yes"}]}
+
+    async def answer(user: str) -> str:
+        return str(await workers.in_task(lambda: model.openai.chat.completions.create(model="m", **agreeing(user))))
+
+    assert "a queue that runs share" in (await ann_and_bob(stage, answer, input_of=agreeing)).result
+    assert len(model.requests()) == 1

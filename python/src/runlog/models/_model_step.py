@@ -81,7 +81,7 @@ def refuse_outside_steps(run: Run) -> None:
 
 async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
     """Returns the stored answer to a request. Call this in the host's event loop."""
-    await check_owner(run, request.turn)
+    await check_owner(run, request)
     execution = run._execution
     scopes = Scopes.of(execution)
     scope, is_silent = scopes.current(), settings.is_silent or any(one.is_tool for one in scopes.enclosing())

@@ -5,6 +5,7 @@ into the conversation of that run's user. Unless the job is bound, only the cont
 """
 
 import asyncio
+import json
 import threading
 import weakref
 from typing import Any
@@ -13,7 +14,8 @@ from .._errors import RunlogError
 from .._run import Run, working_runs
 from .._runtime._progress import bound_run
 from .._warnings import warn_once
-from ._wire import Turn, objects_in, texts_of
+from ._request import ModelRequest
+from ._wire import objects_in, texts_of
 
 _SHORTEST_QUOTE = 20  # a shorter question can be part of any prompt by chance
 _PATIENCE = 2.0  # for another run to send its question by itself. It cannot while it waits for the request that is held
@@ -31,19 +33,23 @@ def warn_outside_runs() -> None:
         warn_once("a model or a tool outside all runs is no step, although an agent works in this process. %s", _ADVICE)
 
 
-async def check_owner(run: Run[Any], turn: Turn) -> None:
+async def check_owner(run: Run[Any], request: ModelRequest) -> None:
     """Raises if a run that has asked its own question now seems to send what another run waits for."""
     if isinstance(run._execution.progress.refusal(None), RunlogError):  # a worker can outlive its run
         await asyncio.sleep(_PAUSE)  # a loop that catches the error must not block the host
         raise RunlogError("run_ended", f"this request is in the context of a run that has ended. {_ADVICE}")
-    prompt = "".join(turn.question)
+    turn, prompt = request.turn, "".join(request.turn.question)
+    has_own_question = _quotes(prompt, run)
     with _lock:
-        if _quotes(prompt, run):
+        if has_own_question and turn.results not in _turns.get(run, ()):
             _turns.setdefault(run, set()).add(turn.results)
             return
     if bound_run.get() is run or run not in _turns:
         return
-    suspects = [other for other in working_runs.copy() if not _are_family(run, other) and _quotes(prompt, other)]
+    waiting = (other for other in working_runs.copy() if turn.results not in _turns.get(other, ()))
+    suspects = [other for other in waiting if not _are_family(run, other) and _quotes(prompt, other)]
+    if has_own_question:
+        suspects = [other for other in suspects if _has_answer_of(other, request, own=run)]
     for _ in range(round(_PATIENCE / _PAUSE)):
         if all(turn.results in _turns.get(other, ()) for other in suspects):
             return
@@ -53,9 +59,20 @@ async def check_owner(run: Run[Any], turn: Turn) -> None:
 
 
 def _quotes(prompt: str, run: Run[Any]) -> bool:
-    asked = next((one for one in reversed(objects_in(run.messages)) if one.get("role") == "user"), {})
-    question = "".join(texts_of(asked.get("content")))
+    question = _last_text_of(run, "user")
     return question in prompt if len(question) >= _SHORTEST_QUOTE else bool(question) and prompt == question
+
+
+def _has_answer_of(other: Run[Any], request: ModelRequest, own: Run[Any]) -> bool:
+    """Two users can both say "yes". Then the answer before that shows the conversation."""
+    answer = json.dumps(_last_text_of(other, "assistant"), ensure_ascii=False)[1:-1]
+    is_quoted = len(answer) >= _SHORTEST_QUOTE and answer in request.text
+    return is_quoted and answer not in json.dumps(own.messages, ensure_ascii=False, default=str)
+
+
+def _last_text_of(run: Run[Any], role: str) -> str:
+    last = next((one for one in reversed(objects_in(run.messages)) if one.get("role") == role), {})
+    return "".join(texts_of(last.get("content")))
 
 
 def _are_family(a: Run[Any], b: Run[Any]) -> bool:
