@@ -1,153 +1,110 @@
 // A provider can reject an attachment. The conversation keeps it, and the runs after it must not fail, too.
+import { digest } from "./digest.js";
 import { hasCode } from "./error.js";
 import { runPath } from "./nodes.js";
+import { Verdicts, callOf, mostNames } from "./attachments-verdicts.js";
 
 /** @typedef {Record<string, any>} Json */
 
 /** What the model gets in the place of an attachment. */
 export const leftOut = { type: "text", text: "[left out: an attachment that could not be read]" };
 
-/** The statuses that blame the content of a request. After another failure or a cancel, the model must still get the attachment. */
-const rejections = [400, 404, 413, 415, 422];
-
-/** What a library says about an attachment that it cannot send. It then makes no request, so there is no status. */
-const unsupported = /unsupported|not support|only .{1,80} supported/i;
-
-/** After so many runs that tell nothing about an attachment, the search ends. Their agent may use no model steps at all. */
-const mostIdleRuns = 10;
-
-/** What was read about earlier runs. Each later turn needs it again. @type {WeakMap<object, Map<string, any>>} */
+/** The outcomes of earlier runs. @type {WeakMap<object, Map<string, any>>} */
 const memories = new WeakMap(), mostMemories = 10_000;
 
+/** The members that lead to the data, the URL or the id of an attachment. */
+const holders = "source image_url image file input_audio inlineData inline_data fileData file_data value data base64 url file_url fileUri file_uri file_id reference".split(" ");
+
 /** attachmentsOf returns those of a user's message. @param {Json} message @returns {Json[]} */
-export const attachmentsOf = ({ role, content }) => (role === "user" && Array.isArray(content) ? content.filter((part) => part?.type !== "text") : []);
+export const attachmentsOf = ({ role = "user", parts, content = parts }) =>
+  (role === "user" && Array.isArray(content) ? content.filter((part) => (part?.type ? !/text$|^tool_/.test(part.type) : contentOf(part))) : []);
 
-/**
- * markOf returns a member for the value of a model step, for its first chunk, or for its failure. The outcome of a prompt without attachments
- * tells nothing about them. It can be an apology or a title.
- * @param {Json[]} prompt
- */
-export const markOf = (prompt) => (prompt.some((message) => attachmentsOf(message).length > 0) ? {} : { textOnly: true });
+/** @param {any} part @returns {string | undefined} */
+function contentOf(part) {
+  if (typeof part === "string" || part instanceof URL) return String(part);
+  if (part?.byteLength >= 0) return /** @type {any} */ (globalThis).Buffer?.from(part).toString("base64") ?? String(part.byteLength);
+  const holder = holders.find((name) => part?.[name]);
+  return holder && contentOf(part[holder]);
+}
 
-/**
- * readRejected returns the earlier messages with attachments that a provider has rejected, and that no model has answered.
- * @param {import("./nodes.js").Nodes} nodes
- * @param {import("./hold.js").Hold} hold
- * @param {Json[]} messages up to the question of the run
- * @returns {Promise<Set<Json>>}
- */
-export async function readRejected(nodes, hold, messages) {
-  const newest = messages.findLastIndex(({ role }) => role === "user"), rejected = new Set();
-  const places = [...messages.keys()].filter((at) => at < newest && attachmentsOf(messages[at]).length > 0);
-  if (places.length === 0) return rejected;
-  const runs = new EarlierRuns(nodes, hold, messages);
-  await runs.list();
-  for (const at of places) if (await runs.haveRejected(at, newest)) rejected.add(messages[at]);
-  return rejected;
+/** sampleOf is short, and the same for all spellings of base64. @param {Json} part */
+function sampleOf(part) {
+  let text = String(contentOf(part)).replace(/^data:[^,]*,/, "");
+  if (/^(\w{2,5}:|file)/.test(text)) return URL.canParse(text) ? new URL(text).href : text;
+  if (text.includes("\n") || text.includes(" ")) text = text.replace(/\s/g, "");
+  text = text.split("=", 1)[0];
+  if (text.length % 4) text = text.slice(0, -1); // the export clears its unused bits
+  let sample = text.length + text.slice(0, 1024) + text.slice(-1024);
+  for (let at = 0; at < text.length; at += (text.length >> 10) + 1) sample += text[at];
+  return sample.replace(/[-_+/]/g, "/");
+}
+
+/** @param {Json} part */
+const nameOf = async (part) => (await digest(sampleOf(part))).slice(0, 8);
+
+/** markOf names the attachments of a prompt for its record. @param {unknown} prompt */
+export async function markOf(prompt) {
+  const parts = [prompt].flat().flatMap((message) => attachmentsOf(message ?? {})).slice(-mostNames);
+  return parts.length > 0 ? { attachments: await Promise.all(parts.map(nameOf)) } : { textOnly: true };
 }
 
 /**
- * EarlierRuns reads how the model calls of a branch have ended. The status of a run and its messages do not tell, because an
- * agent can catch the error and answer by itself. A turn is the place of a user's message in the conversation.
+ * readRejected returns the earlier messages with attachments that a provider has rejected. `parts` has these attachments.
+ * @param {import("./nodes.js").Nodes} nodes
+ * @param {import("./hold.js").Hold} hold
+ * @param {Json[]} messages up to the question of the run
  */
-class EarlierRuns {
-  #nodes;
-  #hold;
-  #messages;
-  /** @type {string[]} */
-  #runIds = [];
-  /** The turn of each message. @type {Map<string, number>} */
-  #turns = new Map();
-  /** The last turn in which a run has said something. @type {Map<string, number>} */
-  #spoken = new Map();
+export async function readRejected(nodes, hold, messages) {
+  const newest = messages.findLastIndex(({ role }) => role === "user"), verdicts = new Verdicts(messages);
+  for (let at = 0; at < newest; at++) for (const part of attachmentsOf(messages[at])) verdicts.add(at, part, await nameOf(part));
+  if (verdicts.files.length > 0) await follow(nodes, hold, messages, newest, verdicts);
+  const rejected = verdicts.files.filter(({ rejection }) => rejection);
+  return Object.assign(new Set(rejected.map(({ at }) => messages[at])), { parts: new Set(rejected.map(({ part }) => part)) });
+}
 
-  /**
-   * @param {import("./nodes.js").Nodes} nodes
-   * @param {import("./hold.js").Hold} hold
-   * @param {Json[]} messages
-   */
-  constructor(nodes, hold, messages) {
-    this.#nodes = nodes;
-    this.#hold = hold;
-    this.#messages = messages;
-  }
-
-  async list() {
-    const { runIds = [] } = await this.#read(this.#hold.runId, "/transcript?scope=branch&at=0&messages=0"), all = new Set(runIds);
-    this.#runIds = runIds.filter((/** @type {string} */ runId) => runId !== this.#hold.runId);
-    let turn = -1;
-    for (const [at, { id, role }] of this.#messages.entries()) {
-      this.#turns.set(id, (turn = role === "user" ? at : turn));
-      const writer = role === "assistant" && writerOf(String(id), all);
-      if (writer) this.#spoken.set(writer, turn);
-    }
-  }
-
-  /**
-   * haveRejected follows the runs that had a message in their history. The first clear outcome counts, so later prompts stay equal.
-   * @param {number} at the turn of the message
-   * @param {number} newest the turn of this run
-   */
-  async haveRejected(at, newest) {
-    const spoken = this.#spoken, first = this.#runIds.findLastIndex((runId) => (spoken.get(runId) ?? at) < at) + 1;
-    const reply = this.#messages.find(({ role }, place) => place > at && role === "assistant");
-    let doubts = 0, idle = 0;
-    for (const runId of this.#runIds.slice(first)) {
-      const turn = spoken.get(runId) ?? this.#turns.get(await this.#questionOf(runId)) ?? -1;
-      if (turn >= newest) break;
-      if (turn < at || (!spoken.has(runId) && [...spoken.values()].includes(turn))) continue; // a retry has answered in its place
-      const { last, hasAnswer, hasRejection } = await this.#outcomeOf(runId), hasReply = turn >= (this.#turns.get(reply?.id) ?? newest);
-      if (hasRejection && !hasReply) return true;
-      if (last === "rejected") {
-        if (!hasAnswer || ++doubts > 1) return true; // after an answer, the result of a tool is the more likely reason
-      } else if ((hasAnswer && hasReply) || (last !== "failed" && ++idle >= mostIdleRuns)) break;
-    }
-    return false;
-  }
-
-  /** @param {string} runId */
-  #questionOf(runId) {
-    return this.#once(`question ${runId}`, async () => (await this.#read(runId, "/transcript?scope=branch&at=1&messages=1")).messages?.[0]?.id);
-  }
-
-  /** @param {string} runId */
-  #outcomeOf(runId) {
-    return this.#once(`outcome ${runId}`, async () => {
-      const records = [];
-      for (let page = { next: 0, tail: 1, records: /** @type {Json[]} */ ([]) }; page.next < page.tail; ) {
-        page = await this.#read(runId, `/records?from=${page.next}`);
-        for (const { event } of page.records ?? []) if (![event.event?.value ?? event.event].flat()[0]?.textOnly) records.push({ ...event.event, value: undefined });
-      }
-      const calls = records.filter(({ step }) => /(^|\/)model[#:][^/]*$/.test(step))
-        .map(({ error, interrupted, cause }) => (error === undefined && !interrupted ? "answered" : blamesContent(cause) || isUnsupported(cause) ? "rejected" : "failed"));
-      const hasRejection = calls.includes("rejected") || records.some(({ failure, cause }) => blamesContent(failure) || (calls.length === 0 && blamesContent(cause)));
-      return { last: calls.at(-1), hasAnswer: calls.includes("answered"), hasRejection };
-    });
-  }
-
-  /**
-   * @template T
-   * @param {string} key
-   * @param {() => Promise<T>} read
-   * @returns {Promise<T>}
-   */
-  async #once(key, read) {
-    const memory = memories.get(this.#nodes) ?? new Map();
-    memories.set(this.#nodes, memory);
-    const value = memory.get(key) ?? (await read());
-    if (memory.set(key, value).size > mostMemories) memory.delete(memory.keys().next().value);
-    return value;
-  }
-
-  /**
-   * read returns an empty answer if this host may not read it, or if the run is gone.
-   * @param {string} runId
-   * @param {string} path
-   */
-  #read(runId, path) {
-    return this.#nodes.json(runPath(runId, `${path}&consistency=linearizable`), { signal: this.#hold.signal, patienceMs: Infinity })
+/**
+ * follow reads an earlier run if an attachment has no verdict yet, or if the run has said nothing.
+ * @param {import("./nodes.js").Nodes} nodes
+ * @param {import("./hold.js").Hold} hold
+ * @param {Json[]} messages
+ * @param {number} newest
+ * @param {Verdicts} verdicts
+ */
+async function follow(nodes, hold, messages, newest, verdicts) {
+  const read = (/** @type {string} */ runId, /** @type {string} */ path) =>
+    nodes.json(runPath(runId, `${path}&consistency=linearizable`), { signal: hold.signal, patienceMs: Infinity })
       .catch((error) => (hasCode(error, "forbidden", "run_not_found", "run_deleted") ? {} : Promise.reject(error)));
+  const memory = memories.get(nodes) ?? new Map();
+  memories.set(nodes, memory);
+  const { runIds = [] } = await read(hold.runId, "/transcript?scope=branch&at=0&messages=0"), all = new Set(runIds);
+  const spoken = new Map(messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]));
+  const first = runIds.findLastIndex((/** @type {string} */ runId) => (spoken.get(runId) ?? newest) < verdicts.files[0].at);
+  const unanswered = messages.findLastIndex(({ role }, at) => role === "user" && messages[at + 1]?.role === "user");
+  let end = -1;
+  for (const runId of runIds.slice(Math.max(first, 0))) {
+    if (runId === hold.runId || (end > unanswered && !verdicts.isOpen(newest))) break;
+    const said = spoken.get(runId);
+    if (said !== undefined && !verdicts.isOpen(said)) continue;
+    const outcome = memory.get(runId) ?? (await outcomeOf(read, runId));
+    if (memory.set(runId, outcome).size > mostMemories) memory.delete(memory.keys().next().value);
+    end = Math.max(said ?? -1, messages.findLastIndex(({ id }) => id === outcome.lastId));
+    if (end >= newest) break;
+    if (end >= 0) verdicts.judge(outcome.calls, end);
   }
+}
+
+/** @param {Function} read @param {string} runId */
+async function outcomeOf(read, runId) {
+  const calls = [], others = [];
+  for (let page = { next: 0, tail: 1, records: /** @type {Json[]} */ ([]) }; page.next < page.tail; ) {
+    page = await read(runId, `/records?from=${page.next}`);
+    for (const { event: { event: record } } of page.records ?? []) {
+      if (/(^|\/)model[#:][^/]*$/.test(record?.step)) calls.push(callOf(record));
+      else if (record?.failure ?? record?.cause) others.push({ ...callOf({ error: "", cause: record.failure ?? record.cause }), isOther: true });
+    }
+  }
+  if (calls.every(({ isAnswered }) => isAnswered)) calls.push(...others.filter(({ blames }) => blames === "attachment"));
+  return { calls, lastId: (await read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id };
 }
 
 /**
@@ -160,22 +117,20 @@ function writerOf(id, runIds) {
   for (const start of starts) for (const { index } of ends) if (runIds.has(id.slice(start, index))) return id.slice(start, index);
 }
 
-/** The errors of the AI SDK have a `statusCode`. @param {Json | undefined} cause */
-const statusOf = (cause) => cause?.status ?? cause?.members?.statusCode;
-
-/** @param {Json | undefined} cause */
-const blamesContent = (cause) => rejections.includes(statusOf(cause));
-
-/** The AI SDK downloads some attachments by itself, and a link can have expired. @param {Json | undefined} cause */
-const isUnsupported = (cause) => (statusOf(cause) ? cause?.name === "AI_DownloadError" && [401, 403, 410].includes(statusOf(cause)) : unsupported.test(cause?.message));
-
 /**
- * withNotes returns a conversation in which some messages have notes in the place of their attachments.
- * @template {Json} M
- * @param {M[]} messages
- * @param {Set<Json>} rejected
+ * withNotes returns a prompt with notes in the place of rejected attachments.
+ * @param {any[]} prompt
+ * @param {Json[]} messages the conversation
+ * @param {{ parts: Set<Json> }} rejected
  */
-export function withNotes(messages, rejected) {
-  const ids = new Set([...rejected].map(({ id }) => id)), noted = (/** @type {Json} */ part) => (part?.type === "text" ? part : leftOut);
-  return messages.map((message) => (ids.has(message.id) && Array.isArray(message.content) ? { ...message, content: message.content.map(noted) } : message));
+export function withNotes(prompt, messages, { parts }) {
+  if (parts.size === 0) return prompt;
+  const known = messages.flatMap(attachmentsOf), samples = known.map(sampleOf);
+  const unwanted = prompt.flatMap(attachmentsOf).reverse().filter((part) => {
+    const at = samples.lastIndexOf(sampleOf(part));
+    samples[at] = "";
+    return parts.has(known[at]);
+  });
+  const noted = (/** @type {Json} */ part) => (unwanted.includes(part) ? { ...leftOut } : part);
+  return prompt.map((message) => (Array.isArray(message.content) ? { ...message, content: message.content.map(noted) } : message));
 }

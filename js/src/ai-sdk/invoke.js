@@ -1,6 +1,6 @@
 // The loop of the AI SDK with steps. A new host runs the loop from its start, and finished calls return their records.
 import { withNewestAnswers } from "../history.js";
-import { withNotes } from "../attachments.js";
+import { attachmentsOf, withNotes } from "../attachments.js";
 import { forModel } from "../instructions.js";
 import { refuseMistakes } from "../option-names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
@@ -40,9 +40,14 @@ export async function invoke(run, agent, given = {}) {
     /** @type {ReturnType<typeof run.history> | undefined} */
     let read;
     const history = () => (read ??= run.history());
+    for (const name of ["messages", "prompt"]) {
+      if (!Array.isArray(options[name]) || options[name].flatMap(attachmentsOf).length === 0) continue;
+      const { messages } = await history();
+      options[name] = withNotes(options[name], messages, await run[stepsMember].rejected(messages));
+    }
     if (options.messages === undefined && options.prompt === undefined) {
       const { messages, interrupts } = withNewestAnswers(await history(), run.runId);
-      const readable = withNotes(messages, await run[stepsMember].rejected(messages));
+      const readable = withNotes(messages, messages, await run[stepsMember].rejected(messages));
       options.messages = await messagesOf({ messages: readable, interrupts }, loop, steering.taken, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
     }
     for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = await withRealApprovals(options[name], run.runId, history, Boolean(approvalsNeed));

@@ -13,7 +13,8 @@ import { framesOf } from "./sse.js";
  * @property {Json[]} [frames] of a stream, joined
  * @property {string[]} [echoed] the members that have repeated the request, and are null
  * @property {string} [signedWith] for Anthropic: the digest of the system prompt and the tools
- * @property {true} [textOnly] the prompt had no attachment, so the answer does not show that the provider accepts one
+ * @property {true} [textOnly] the prompt had no attachment
+ * @property {string[]} [attachments]
  * @property {string} [model] as the request has named it
  * @property {string} [messageId] the ids of its messages begin with this. A silent answer has none
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider

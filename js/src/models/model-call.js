@@ -1,3 +1,4 @@
+import { markOf } from "../attachments.js";
 import { pause } from "../pause.js";
 import { shared, sharedController } from "../signals.js";
 import { StepFailed, textOf } from "../steps/errors.js";
@@ -7,7 +8,7 @@ import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from
 import { anthropic } from "./anthropic.js";
 import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, tooLate, unanswered } from "./failure.js";
 import { digestsOf, namesIn } from "./names.js";
-import { isTextOnly, withoutKeys } from "./request.js";
+import { withoutKeys } from "./request.js";
 import { Speaker } from "./speaker.js";
 import { continueThread, expectStale, setupOf, signedIn } from "./thinking.js";
 import { expectCalls, forgetCalls, isInTool, unansweredIn } from "./tools.js";
@@ -102,7 +103,7 @@ export class ModelCall {
     const request = this.#request, { timeoutMs } = this.#settings, stop = new AbortController();
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => follow(stop, signal));
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
-    if (isTextOnly(request)) attempt.mark = { textOnly: true };
+    attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents);
     try {
       const speaker = this.#isSilent ? undefined : new Speaker(attempt), model = request.body.model ?? modelInPath.exec(request.url.pathname)?.[1];
       if (this.#settings.storeInstructions) await attempt.storeInstructions({ model, ...request.body });

@@ -50,11 +50,6 @@ export async function readRequest(input, init) {
   return { request: { format, url, body, text, streams, isList, headers: new Headers(init?.headers ?? input.headers), signal: init?.signal ?? input.signal }, init: again };
 }
 
-const attachment = /"(image_url|input_audio|file_(data|id|url)|inline_data|inlineData|fileData)":|"source":\{/;
-
-/** @param {ModelRequest} request */
-export const isTextOnly = ({ body }) => !attachment.test(JSON.stringify([body.messages, body.input, body.contents]));
-
 /**
  * withoutKeys returns a text without the credentials of a request. Errors of providers and of `fetch` can quote them.
  * @param {string} text

@@ -29,7 +29,7 @@ export class Attempt {
   #began = performance.now();
   /** The members of the record that say what the attempt has cost. `close` sets them. @type {{ tookMs?: number, usage?: import("./ending.js").Usage[] }} */
   cost = {};
-  /** What the record of a failure says about the prompt of a model call. @type {{ textOnly?: boolean } | undefined} */
+  /** What the record of a failure says about the prompt of a model call. @type {object | undefined} */
   mark;
 
   /**

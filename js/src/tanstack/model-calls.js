@@ -113,7 +113,7 @@ export class ModelCalls {
     const answer = (this.#answer = new Answer(attempt));
     this.worked = true;
     attempt.usage = usageOf(adapter);
-    attempt.mark = markOf(options.messages);
+    attempt.mark = await markOf(options.messages);
     /** @type {any[]} */
     const chunks = [];
     /** @type {{ error: unknown, chunk?: any } | undefined} */
@@ -225,7 +225,7 @@ function withNumberedCalls(messages) {
  * @returns {any[]}
  */
 function asSent(stored) {
-  const { lengths, textOnly: _, ...chunk } = stored;
+  const { lengths, textOnly: _, attachments: __, ...chunk } = stored;
   let end = 0;
   return lengths?.map((/** @type {number} */ length) => ({ ...chunk, delta: chunk.delta.slice(end, (end += length)) })) ?? [chunk];
 }

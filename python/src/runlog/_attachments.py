@@ -1,9 +1,11 @@
 """A provider can reject an attachment. The conversation keeps it, and the runs after it must not fail, too."""
 
+import base64
+import hashlib
 import re
 import weakref
-from collections.abc import Awaitable, Callable, Collection, Iterable
-from typing import Any, NamedTuple, TypeVar
+from collections.abc import Collection, Sequence
+from typing import Any
 
 from ._cluster._nodes import Nodes, run_path
 from ._cluster._reading import members_of
@@ -11,109 +13,126 @@ from ._conversation import LEFT_OUT
 from ._errors import RunlogError
 from ._events import Json
 from ._steps._execution import Execution
+from ._verdicts import MAX_NAMES, Call, File, Verdicts, call_of
 
-_REJECTIONS = (400, 404, 413, 415, 422)  # after another failure or a cancel, the model must still get the attachment
-# What a library says about an attachment that it cannot send. It then makes no request, so there is no status.
-_UNSUPPORTED = re.compile("unsupported|not support|only .{1,80} supported", re.IGNORECASE)
 _MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")
-_MAX_IDLE_RUNS = 10  # that tell nothing about an attachment. Their agent may use no model steps at all
 _MAX_MEMORIES = 10_000
+# The members that lead to the data, the URL or the id of an attachment, in the forms of all libraries.
+_HOLDERS = (
+    *("source", "image_url", "image", "file", "input_audio", "inlineData", "inline_data", "fileData", "file_data"),
+    *("value", "data", "base64", "url", "file_url", "fileUri", "file_uri", "file_id", "reference"),
+)
 
-_T = TypeVar("_T")
-_memories = weakref.WeakKeyDictionary[Nodes, dict[object, Any]]()  # about earlier runs. Each later turn needs it again
+_Outcome = tuple[list[Call], str]  # with the id of the run's last message
+_memories = weakref.WeakKeyDictionary[Nodes, dict[str, _Outcome]]()  # each later turn needs them again
 
 
-def attachments_of(message: Json) -> list[Json]:
+class RejectedMessages(set[str]):
+    """The ids of the messages with attachments that a provider has rejected."""
+
+    def __init__(self, conversation: Sequence[Json] = (), files: Collection[File] = ()) -> None:
+        super().__init__(conversation[file.at]["id"] for file in files if file.rejection)
+        rejected = {id(file.part) for file in files if file.rejection}
+        parts = ((one["id"], part) for one in conversation if rejected for part in attachments_of(one))
+        self.attachments = [(message_id, name_of(part), id(part) in rejected) for message_id, part in parts]
+        """For each one of the conversation: the id of its message, its name, and whether it is rejected."""
+        self.suspected = [conversation[at] for at in {file.at for file in files if file.was_rejected}]
+        """The messages that have had a note in some prompt. Their attachments can have come back since."""
+
+    def with_notes(self, prompt: list[Any], note: Json = LEFT_OUT) -> list[Any]:
+        """Returns a prompt with notes in their place. It finds them by their content, and equal ones by their order."""
+        verdicts: dict[str, list[bool]] = {}
+        for _, name, is_rejected in self.attachments:
+            verdicts.setdefault(name, []).append(is_rejected)
+
+        def noted(part: Any) -> Any:
+            return {**note} if is_attachment(part) and (verdicts.get(name_of(part)) or [False]).pop() else part
+
+        return [
+            one | {"content": [*map(noted, one["content"][::-1])][::-1]} if self and attachments_of(one) else one
+            for one in reversed(prompt)
+        ][::-1]
+
+
+def attachments_of(message: object) -> list[Json]:
     """Returns those of a user's message."""
-    content = message.get("content")
-    return [*filter(_is_attachment, content)] if message["role"] == "user" and isinstance(content, list) else []
+    if not isinstance(message, dict) or message.get("role", "user") != "user":
+        return []
+    content = message.get("content", message.get("parts"))
+    return [*filter(is_attachment, content)] if isinstance(content, list) else []
 
 
-def mark_of(execution: Execution, contents: Iterable[object]) -> Json:
-    """Returns a member for the outcome of a model step if its prompt lacks the conversation's attachments.
-
-    `contents` has those of the user's messages in the prompt.
-    """
-    parts = (part for content in contents if isinstance(content, list) for part in content)
-    has_one = any(_is_attachment(part) and part.get("type") != "input_text" for part in parts)
-    return {"textOnly": True} if not has_one and any(map(attachments_of, execution.branch["messages"])) else {}
-
-
-async def read_rejected(execution: Execution, messages: list[Json]) -> set[str]:
-    """Returns the ids of earlier messages with attachments that a provider has rejected, and no model has answered."""
-    newest = max((at for at, one in enumerate(messages) if one["role"] == "user"), default=0)
-    if not (places := [at for at in range(newest) if attachments_of(messages[at])]):
-        return set()
-    nodes, own = execution.nodes, execution.hold.run_id
-    branch = await _read(nodes, own, "/transcript", scope="branch", at=0, messages=0)
-    runs = _EarlierRuns(nodes, [run_id for run_id in branch.get("runIds", ()) if run_id != own], messages)
-    return {messages[at]["id"] for at in places if await runs.have_rejected(at, newest)}
-
-
-class _Outcome(NamedTuple):
-    last: str | None  # how the last model call has ended
-    has_answer: bool
-    has_rejection: bool
-
-
-class _EarlierRuns:
-    """Reads how the model calls of a branch have ended. A turn is the place of a user's message in the conversation.
-
-    The status of a run and its messages do not tell, because an agent can catch the error and answer by itself.
-    """
-
-    def __init__(self, nodes: Nodes, run_ids: list[str], messages: list[Json]) -> None:
-        self._nodes, self._run_ids, self._messages = nodes, run_ids, messages
-        self._turns: dict[str, int] = {}  # of each message
-        self._spoken: dict[str, int] = {}  # the last turn in which a run has said something
-        turn, known = -1, {*run_ids}
-        for at, message in enumerate(messages):
-            self._turns[message["id"]] = turn = at if message["role"] == "user" else turn
-            if message["role"] == "assistant" and (writer := _writer_of(message["id"], known)):
-                self._spoken[writer] = turn
-
-    async def have_rejected(self, at: int, newest: int) -> bool:
-        """Follows the runs that had a turn in their history. The first clear outcome counts, so prompts stay equal."""
-        spoken, doubts, idle = self._spoken, 0, 0
-        first = max((n for n, run_id in enumerate(self._run_ids, 1) if spoken.get(run_id, at) < at), default=0)
-        replied = next((self._turns[one["id"]] for one in self._messages[at:] if one["role"] == "assistant"), newest)
-        for run_id in self._run_ids[first:]:
-            turn = spoken[run_id] if run_id in spoken else self._turns.get(await self._once(_question_of, run_id), -1)
-            if turn >= newest:
-                break
-            if turn < at or (run_id not in spoken and turn in spoken.values()):  # a retry has answered in its place
-                continue
-            last, has_answer, has_rejection = await self._once(_outcome_of, run_id)
-            if has_rejection and turn < replied:
-                return True
-            if last == "rejected":  # after an answer, the result of a tool is the more likely reason
-                if not has_answer or (doubts := doubts + 1) > 1:
-                    return True
-            elif (has_answer and turn >= replied) or (last != "failed" and (idle := idle + 1) >= _MAX_IDLE_RUNS):
-                break
+def is_attachment(part: object) -> bool:
+    """Reports whether a part of a message is one. The parts of Gemini have no type."""
+    if not isinstance(part, dict):
         return False
-
-    async def _once(self, read: Callable[[Nodes, str], Awaitable[_T]], run_id: str) -> _T:
-        memory = _memories.setdefault(self._nodes, {})
-        value: _T = memory.get((read, run_id)) or await read(self._nodes, run_id)
-        memory[read, run_id] = value
-        if len(memory) > _MAX_MEMORIES:
-            del memory[next(iter(memory))]
-        return value
+    return not re.search("text$|^tool_", str(part["type"])) if part.get("type") else bool(_content_of(part))
 
 
-def without_attachments(messages: list[Json], ids: Collection[str]) -> list[Json]:
-    """Returns a conversation in which some messages have notes in the place of their attachments."""
-    return [
-        one | {"content": [LEFT_OUT if _is_attachment(part) else part for part in one["content"]]}
-        if one["id"] in ids
-        else one
-        for one in messages
-    ]
+def name_of(part: Json) -> str:
+    """Returns a digest that is the same for all spellings of base64. Of a large file it takes only samples."""
+    text = _content_of(part) or str(part.get("id", ""))
+    if "\n" in text or " " in text:
+        text = "".join(text.split())
+    start = text.find(",") + 1 if text.startswith("data:") else 0  # a slice would copy the file
+    if not re.match(r"\w{2,5}:|file", text[start : start + 6]):
+        end = padding if (padding := text.find("=", start)) >= 0 else len(text)
+        if (end - start) % 4:
+            end -= 1  # the export clears the unused bits of that character
+        head, tail = text[start : min(start + 1024, end)], text[max(start, end - 1024) : end]
+        text = re.sub("[-_+]", "/", f"{end - start}{head}{tail}{text[start : end : ((end - start) >> 10) + 1]}")
+    else:
+        text = text[start:]
+    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:8]
 
 
-def _is_attachment(part: object) -> bool:
-    return isinstance(part, dict) and part.get("type") != "text"
+def _content_of(part: object) -> str | None:
+    if isinstance(part, dict):
+        return next((_content_of(part[name]) for name in _HOLDERS if part.get(name)), None)
+    if isinstance(part, bytes):
+        return base64.b64encode(part).decode()
+    return part if isinstance(part, str) else None
+
+
+def mark_of(execution: Execution, prompt: object) -> Json:
+    """Returns a member for the outcome of a model step, which names the attachments of its prompt."""
+    parts = [part for one in (prompt if isinstance(prompt, list) else [prompt]) for part in attachments_of(one)]
+    if parts:
+        return {"attachments": [*map(name_of, parts[-MAX_NAMES:])]}
+    return {"textOnly": True} if any(map(attachments_of, execution.branch["messages"])) else {}
+
+
+async def read_rejected(execution: Execution, messages: list[Json]) -> RejectedMessages:
+    """Returns the earlier messages with attachments that a provider has rejected."""
+    newest = max((at for at, one in enumerate(messages) if one["role"] == "user"), default=0)
+    if files := [File(at, part, name_of(part)) for at in range(newest) for part in attachments_of(messages[at])]:
+        await _follow(execution, messages, newest, Verdicts(messages, files))
+    return RejectedMessages(messages, files)
+
+
+async def _follow(execution: Execution, messages: list[Json], newest: int, verdicts: Verdicts) -> None:
+    """Reads an earlier run if an attachment has no verdict yet, or if the run has said nothing.
+
+    The status of a run does not tell how its model calls have ended, because an agent can catch the error.
+    """
+    nodes, own = execution.nodes, execution.hold.run_id
+    run_ids = (await _read(nodes, own, "/transcript", scope="branch", at=0, messages=0)).get("runIds", [])
+    known, places, end = {*run_ids}, {one["id"]: at for at, one in enumerate(messages)}, -1
+    spoken = {_writer_of(one["id"], known): at for at, one in enumerate(messages) if one["role"] == "assistant"}
+    first = max((n for n, run_id in enumerate(run_ids) if spoken.get(run_id, newest) < verdicts.files[0].at), default=0)
+    unanswered = max(
+        (at for at in range(newest) if messages[at]["role"] == messages[at + 1]["role"] == "user"), default=-1
+    )
+    for run_id in run_ids[first:]:
+        if run_id == own or (end > unanswered and not verdicts.is_open(newest)):
+            break
+        if run_id in spoken and not verdicts.is_open(spoken[run_id]):
+            continue
+        calls, last_id = await _outcome_of(nodes, run_id)
+        if (end := max(spoken.get(run_id, -1), places.get(last_id, -1))) >= newest:
+            break  # a retry gets the prompt of the run that has failed
+        if end >= 0:
+            verdicts.judge(calls, end)
 
 
 def _writer_of(id: str, run_ids: Collection[str]) -> str | None:
@@ -123,40 +142,29 @@ def _writer_of(id: str, run_ids: Collection[str]) -> str | None:
     return next((part for part in parts if part in run_ids), None)
 
 
-async def _question_of(nodes: Nodes, run_id: str) -> str:
-    transcript = await _read(nodes, run_id, "/transcript", scope="branch", at=1, messages=1)
-    return next((one["id"] for one in transcript.get("messages", ())), "")
-
-
 async def _outcome_of(nodes: Nodes, run_id: str) -> _Outcome:
-    records: list[Json] = []
+    memory = _memories.setdefault(nodes, {})
+    if not (outcome := memory.get(run_id)):
+        last = (await _read(nodes, run_id, "/transcript", scope="branch", messages=1)).get("messages")
+        memory[run_id] = outcome = await _calls_of(nodes, run_id), last[-1]["id"] if last else ""
+        if len(memory) > _MAX_MEMORIES:
+            del memory[next(iter(memory))]
+    return outcome
+
+
+async def _calls_of(nodes: Nodes, run_id: str) -> list[Call]:
+    calls, others = list[Call](), list[Call]()
     page: Json = {"next": 0, "tail": 1}
     while page and page["next"] < page["tail"]:
         page = await _read(nodes, run_id, "/records", from_=page["next"])
-        records += [members_of(one) | {"value": None} for one in page.get("records", ()) if not _is_text_only(one)]
-    calls = [_end_of(record) for record in records if _MODEL_STEP.search(str(record.get("step")))]
-    causes = (record.get("failure") or (None if calls else record.get("cause")) for record in records)
-    has_rejection = "rejected" in calls or any(_status_of(cause) in _REJECTIONS for cause in causes)
-    return _Outcome(calls[-1] if calls else None, "answered" in calls, has_rejection)
-
-
-def _is_text_only(record: Json) -> bool:
-    """The outcome of a prompt without attachments tells nothing about them. It can be an apology or a title."""
-    value = members_of(record).get("value") or members_of(record)
-    value = value[0] if value and isinstance(value, list) else value  # the chunks of TanStack AI
-    return isinstance(value, dict) and bool(value.get("textOnly"))
-
-
-def _end_of(call: Json) -> str:
-    if "error" not in call:
-        return "failed" if call.get("interrupted") else "answered"
-    status = _status_of(call.get("cause"))
-    is_rejected = status in _REJECTIONS if status else _UNSUPPORTED.search(str(call["error"]))
-    return "rejected" if is_rejected else "failed"
-
-
-def _status_of(cause: object) -> object:
-    return cause.get("status") if isinstance(cause, dict) else None
+        for record in map(members_of, page.get("records", ())):
+            if _MODEL_STEP.search(str(record.get("step"))):
+                calls.append(call_of(record))
+            elif cause := record.get("failure") or record.get("cause"):
+                others.append(call_of({"error": "", "cause": cause})._replace(is_other=True))
+    if all(call.is_answered for call in calls):
+        calls += [call for call in others if call.blames == "attachment"]
+    return calls
 
 
 async def _read(nodes: Nodes, run_id: str, path: str, **query: Any) -> Json:

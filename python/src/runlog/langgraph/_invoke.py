@@ -163,8 +163,7 @@ class _Invocation:
         self._config = merge_configs(config, {"configurable": {"thread_id": run._execution.hold.thread_id}})
 
     async def run(self, input: Any, context: Any) -> dict[str, Any]:
-        conversation = self._run.messages
-        self._saver.rejected = Rejected(conversation, await read_rejected(self._store.execution, conversation))
+        self._saver.rejected = Rejected(await read_rejected(self._store.execution, self._run.messages))
         try:
             return await self._run_graph(input, context)
         finally:

@@ -47,7 +47,8 @@ class Usage(BaseCallbackHandler):
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         name = f"{_STEP}#{next(self._numbers)}"
-        mark = mark_of(self._execution, (one.content for one in messages[0] if one.type in ("human", "chat")))
+        asked = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
+        mark = mark_of(self._execution, asked)
         self._calls[run_id] = _Call(name, details.get("metadata") or {}, time.monotonic(), mark)
         self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))
         if self._stores_instructions:

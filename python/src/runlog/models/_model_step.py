@@ -4,6 +4,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 
+from .._attachments import mark_of
 from .._errors import RunlogError
 from .._events import Json
 from .._retry import Backoff
@@ -91,7 +92,8 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
     async def ask(step: Step) -> Json:
         attempt = step._work
         attempt.is_model_call = True
-        attempt.mark = {"textOnly": True} if request.is_text_only() else {}
+        prompt = request.body.get("messages") or request.body.get("input") or request.body.get("contents")
+        attempt.mark = mark_of(execution, prompt) or {"textOnly": True}
         if settings.stores_instructions:
             execution.store_instructions(attempt.name, {"model": request.model, **request.body})
         origin = {} if is_silent else {"model": request.model, "messageId": attempt.text.id}

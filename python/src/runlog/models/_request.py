@@ -27,7 +27,6 @@ _WIRES: dict[str, tuple[type[Wire], tuple[str, ...]]] = {  # by the end of a pat
 _MODEL_IN_PATH = re.compile(r"/(?:models?|deployments)/([^/:]+)")
 _BEDROCK = re.compile(r"/model/.+/(converse|converse-stream|invoke|invoke-with-response-stream)/?$")
 _SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig|credential|^code$", re.IGNORECASE)
-_ATTACHMENT = re.compile(r'"(image_url|input_audio|file_(data|id|url)|inline_data|inlineData|fileData)":|"source": \{')
 _SHORTEST_SECRET = 8
 _UUID = r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}"  # its parts need not have a digit
 _WORD_WITH_DIGIT = re.compile(rf"{_UUID}|(?<![0-9A-Za-z])[A-Za-z]*[0-9][0-9A-Za-z]*")
@@ -63,10 +62,6 @@ class ModelRequest:
         self.turn = wire(body, Display()).turn()
         forms = json.dumps(self.turn), _WORD_WITH_DIGIT.sub("", self.text), _TIME.sub("", self.text), self.text
         self.digests = Digests(*map(digest, forms))
-
-    def is_text_only(self) -> bool:
-        """Returns whether the prompt has no attachment. Its answer then does not show that the provider accepts one."""
-        return not _ATTACHMENT.search(json.dumps([*map(self.body.get, ("messages", "input", "contents"))]))
 
     def without_secrets(self, text: str) -> str:
         """Errors can quote a key."""

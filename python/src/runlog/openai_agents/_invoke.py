@@ -10,8 +10,8 @@ from agents import Agent, FunctionTool, RunConfig, RunContextWrapper, Runner, Ru
 from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
-from .._attachments import read_rejected, without_attachments
-from .._conversation import without_untrusted
+from .._attachments import attachments_of, read_rejected
+from .._conversation import LEFT_OUT, without_untrusted
 from .._events import needs_metadata
 from .._options import check_names, flag_of
 from .._run import Run
@@ -78,10 +78,10 @@ async def invoke(
 
     async def history() -> list[Any]:
         with_ids = config.reasoning_item_id_policy != "omit"
-        accepted = without_attachments(messages, await read_rejected(run._execution, messages))
+        accepted = (await read_rejected(run._execution, messages)).with_notes(messages)
         return input_items(accepted, await stored_items(run._execution, messages), reasoning_ids=with_ids)
 
-    input = options.pop("input") if "input" in options else await history()
+    input = await _with_notes(run, options.pop("input")) if "input" in options else await history()
     if isinstance(input, list) and not allow_untrusted_instructions:  # the host can pass `run.messages` on
         input = without_untrusted(input)
     first = _named(agent, last_handoff(messages), agent) if start_with_last_agent else agent
@@ -108,6 +108,13 @@ async def invoke(
         await approvals.ask(result, needs)
     run._execution.return_as(result, lambda: to_jsonable_python(result.final_output, fallback=str))
     return result
+
+
+async def _with_notes(run: Run[Any], input: Any) -> Any:
+    """The host can have made its own input from `run.messages`, with attachments that a provider has rejected."""
+    if not isinstance(input, list) or not any(map(attachments_of, input)):
+        return input
+    return (await read_rejected(run._execution, run.messages)).with_notes(input, LEFT_OUT | {"type": "input_text"})
 
 
 def _check_options(options: dict[str, Any]) -> None:

@@ -40,9 +40,7 @@ async def model_step(invocation: Invocation, model: Model, request: Request, ask
         step._work.is_model_call = True
         if invocation.caller.stores_instructions:
             execution.store_instructions(step._work.name, _members_of(model, request))
-        input = request[0][1] if len(request[0]) > 1 else request[1].get("input", ())
-        asked = (item.get("content") for item in input if isinstance(item, dict) and item.get("role") == "user")
-        step._work.mark = mark_of(execution, asked)
+        step._work.mark = mark_of(execution, request[0][1] if len(request[0]) > 1 else request[1].get("input"))
         made.append(stream := Stream(model))
         try:
             return await in_loop(caller, ask(stream)) | step._work.mark

@@ -1,0 +1,147 @@
+// After a provider has rejected an attachment, the thread goes on, and keeps its good ones. python/tests/attachments.py describes the cases.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, before, describe, it } from "node:test";
+import { chat } from "@tanstack/ai";
+import { APICallError, DownloadError, jsonSchema, stepCountIs, streamText, tool } from "ai";
+import { runlog } from "@runlog/client";
+import * as aiSdk from "@runlog/client/ai-sdk";
+import { createDurableFetch, historyFor } from "@runlog/client/models";
+import * as tanstack from "@runlog/client/tanstack";
+import { startCluster } from "../../js/tests/stage.js";
+import { call, inTurn, text, unique } from "./scripted-model.js";
+import { say } from "./tanstack-features.js";
+
+/** @type {Record<string, Array<{ send: string, prompt: string, error?: string, fallback?: string }>>} */
+const cases = JSON.parse(readFileSync(new URL("../models/attachments.json", import.meta.url), "utf8"));
+
+/** @type {Awaited<ReturnType<typeof startCluster>>} */
+let cluster;
+/** @type {import("@runlog/client").Runlog} */
+let log;
+const alive = setInterval(() => {}, 1000);
+before(async () => {
+  cluster = await startCluster();
+  log = runlog(cluster.urls);
+});
+after(() => (clearInterval(alive), cluster.stop()));
+
+/** @param {string} images @returns {any[]} */
+const questionOf = (images) => [{
+  id: unique("q"), role: "user",
+  content: images ? images.split(" ").map((value) => ({ type: "image", source: { type: value.includes(":") ? "url" : "data", value, mimeType: "image/png" } })) : "Go on",
+}];
+
+/** A thread with its provider. */
+class Thread {
+  id = crypto.randomUUID();
+  /** @type {string[]} */
+  prompts = [];
+  /** @type {string | undefined} */
+  error;
+
+  /** @param {unknown} prompt */
+  refusalOf(prompt) {
+    const json = JSON.stringify(prompt, (_, value) => (value instanceof Uint8Array ? Buffer.from(value).toString("base64") : value));
+    this.prompts.push((json.match(/GOOD|BAAD|left out/g) ?? []).join(" ").replaceAll("left out", "note"));
+    const error = this.error ?? (json.includes("BAAD") ? "400 not an image" : undefined);
+    return error ? { status: parseInt(error), message: error.slice(4) } : undefined;
+  }
+
+  /** turn returns the first prompt of a run. @param {string} images @param {(run: any) => Promise<unknown>} agent */
+  async turn(images, agent) {
+    this.prompts = [];
+    await (await log.record(agent, { threadId: this.id, input: { messages: questionOf(images) } })).done;
+    return this.prompts[0];
+  }
+}
+
+/** @param {Thread} thread @param {any} run @param {any} [options] @param {any[][]} answers */
+function withAiSdk(thread, run, options, ...answers) {
+  const model = inTurn(...answers, text("fine")), answer = model.doStream;
+  model.doStream = async (request) => {
+    const refusal = thread.refusalOf(request.prompt);
+    if (refusal) throw new APICallError({ message: refusal.message, statusCode: refusal.status, url: "", requestBodyValues: {} });
+    return answer(request);
+  };
+  return aiSdk.invoke(run, streamText, { model, ...options });
+}
+
+const bytesOf = (/** @type {string} */ base64) => new Uint8Array(Buffer.from(base64, "base64"));
+
+/** @param {any[]} messages @param {(data: string) => object} partOf */
+const converted = (messages, partOf) =>
+  messages.map(({ role, content }) => ({ role, content: Array.isArray(content) ? content.map(({ source }) => partOf(source.value)) : content }));
+
+/** @type {Record<string, (thread: Thread, run: any, own?: any[]) => Promise<unknown>>} */
+const ways = {
+  "the AI SDK": async (thread, run, own) => withAiSdk(thread, run, { messages: own && (await aiSdk.toModelMessages(own)) }),
+  "the AI SDK with the host's prompt": async (thread, run, own) =>
+    withAiSdk(thread, run, { messages: converted(own ?? (await run.history()).messages, (data) => ({ type: "file", mediaType: "image/png", data: bytesOf(data) })) }),
+  "TanStack AI"(thread, run, own) {
+    async function* chatStream(/** @type {any} */ { messages, runId, threadId }) {
+      const refusal = thread.refusalOf(messages);
+      yield { type: "RUN_STARTED", runId, threadId };
+      if (refusal) yield { type: "RUN_ERROR", code: String(refusal.status), message: refusal.message };
+      else yield* [...say("fine"), { type: "RUN_FINISHED", finishReason: "stop", runId, threadId }];
+    }
+    return tanstack.invoke(run, chat, /** @type {any} */ ({ adapter: { kind: "text", name: "scripted", model: "m", chatStream }, messages: own, debug: false }));
+  },
+  async durableFetch(thread, run, own) {
+    const messages = own ? converted(own, (data) => ({ type: "image_url", image_url: { url: `data:image/png;base64,${data}` } })) : (await historyFor(run, "openai")).messages;
+    const error = thread.refusalOf(messages), choices = [{ index: 0, message: { role: "assistant", content: "fine" }, finish_reason: "stop" }];
+    const fetch = createDurableFetch({ fetch: async () => Response.json(error ? { error } : { choices }, { status: error?.status }) });
+    assert.ok((await fetch(`${cluster.urls[0]}/chat/completions`, { method: "POST", body: JSON.stringify({ model: "m", messages }) })).ok);
+  },
+};
+
+for (const [way, ask] of Object.entries(ways)) {
+  describe(way, { concurrency: 4 }, () => {
+    for (const [name, turns] of Object.entries(cases)) {
+      it(name, async () => {
+        const thread = new Thread(), prompts = [];
+        for (const { send, error, fallback } of turns) {
+          thread.error = error;
+          prompts.push(await thread.turn(send, (run) => ask(thread, run).catch((thrown) => (fallback ? ask(thread, run, questionOf(fallback)) : Promise.reject(thrown)))));
+        }
+        assert.deepEqual(prompts, turns.map(({ prompt }) => prompt));
+      });
+    }
+  });
+}
+
+it("an attachment that comes by steering fails one run", async () => {
+  const thread = new Thread(), execute = async () => void (await log.ask({ messages: questionOf("BAAD") }, { threadId: thread.id, onBusy: "enqueue" }));
+  const tools = { look: tool({ inputSchema: jsonSchema({ type: "object" }), execute }) };
+  await thread.turn("GOOD", (run) => withAiSdk(thread, run, { tools, steer: true, stopWhen: stepCountIs(3) }, [call("look")]));
+  assert.deepEqual(thread.prompts, ["GOOD", "GOOD BAAD"]);
+  assert.equal(await thread.turn("", (run) => withAiSdk(thread, run)), "GOOD note");
+});
+
+it("attachments that the AI SDK downloads are told apart, and a link may expire", async () => {
+  const thread = new Thread(), [good, bad] = ["GOOD", "BAAD"].map((name) => `${cluster.urls[0]}/${name}`);
+  let expired = "";
+  const experimental_download = async (/** @type {Array<{ url: URL }>} */ files) => files.map(({ url }) => {
+    if (url.href === expired) throw new DownloadError({ url: url.href, statusCode: 403, statusText: "Forbidden" });
+    return { data: bytesOf(url.pathname.slice(1)), mediaType: "image/png" };
+  });
+  const agent = (/** @type {any} */ run, more = {}) => withAiSdk(thread, run, { experimental_download, ...more });
+  await thread.turn(`${bad} ${good}`, (run) => agent(run).catch(async () => agent(run, { messages: await aiSdk.toModelMessages(questionOf(good)) })));
+  for (let n = 0; n < 2; n++) assert.equal(await thread.turn("", agent), "note GOOD");
+  expired = good;
+  await thread.turn("GOOD", agent);
+  assert.equal(await thread.turn("", agent), "note note GOOD");
+});
+
+it("a record names few attachments, and the others count, too", async () => {
+  const thread = new Thread(), agent = (/** @type {any} */ run) => withAiSdk(thread, run);
+  await thread.turn(["BAAD", ...Array.from({ length: 99 }, (_, n) => 1000 + n)].join(" "), agent);
+  assert.doesNotMatch(await thread.turn("", agent), /BAAD/);
+});
+
+it("records without names count for all attachments", async () => {
+  const thread = new Thread();
+  await thread.turn("GOOD", (run) => run.step("model", (/** @type {any} */ step) => void step.text("fine")));
+  await thread.turn("BAAD", (run) => run.step("model", () => Promise.reject(Object.assign(new Error("no"), { status: 400 }))));
+  assert.equal(await thread.turn("", (run) => withAiSdk(thread, run)), "GOOD note");
+});

@@ -1,0 +1,48 @@
+"""After a provider has rejected an attachment, the thread goes on, and keeps its good ones."""
+
+from typing import Any
+
+import httpx
+import openai
+import pytest
+from agents import Agent, OpenAIChatCompletionsModel, function_tool, set_tracing_disabled
+
+from attachments import CASES, Thread, url_of
+from runlog.openai_agents import invoke
+from stage import Stage
+
+set_tracing_disabled(True)
+
+
+def desk_of(thread: Thread) -> Agent[Any]:
+    http = httpx.AsyncClient(transport=thread.transport)
+    client = openai.AsyncOpenAI(api_key="none", base_url="http://127.0.0.1/v1", http_client=http)
+    return Agent("desk", model=OpenAIChatCompletionsModel("m", client), tools=[function_tool(thread.look)])
+
+
+def item_of(role: str, content: Any) -> Any:
+    if isinstance(content, list):
+        content = [{"type": "input_image", "image_url": url_of(part["source"]["value"])} for part in content]
+    return {"role": role, "content": content}
+
+
+@pytest.mark.parametrize("has_own_input", [False, True])
+@pytest.mark.parametrize("case", CASES)
+async def test_threads(stage: Stage, case: str, has_own_input: bool) -> None:
+    desk = desk_of(thread := Thread(stage))
+
+    async def agent(run: Any) -> None:
+        own = [item_of(one["role"], one["content"]) for one in run.messages]
+        try:
+            await (invoke(run, desk, input=own) if has_own_input else invoke(run, desk))
+        except openai.BadRequestError:
+            if "fallback" not in thread.turn:
+                raise
+            await invoke(run, desk, input=[item_of("user", [{"source": {"value": thread.turn["fallback"]}}])])
+
+    await thread.play(case, agent)
+
+
+async def test_steering(stage: Stage) -> None:
+    desk = desk_of(thread := Thread(stage))
+    await thread.steer(lambda run: invoke(run, desk, steer=True))
