@@ -1,9 +1,9 @@
 // The conversation for the next request. The cluster exports it for Chat Completions and for Anthropic. The other forms follow from the first.
-import { attachmentsOf, leftOut } from "../attachments.js";
+import { attachmentsOf, withNotes } from "../attachments.js";
 import { checkOptions } from "../option-names.js";
 import { flagOf, wrong } from "../options.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
-import { objectsIn, textIn } from "./format.js";
+import { textIn } from "./format.js";
 import { withOriginals } from "./originals.js";
 import { promptForms } from "./prompt-forms.js";
 import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
@@ -32,9 +32,9 @@ export async function historyFor(run, api, options) {
   const steps = /** @type {any} */ (run)[stepsMember], exported = await steps.exported(api === "anthropic" ? api : "openai", maxChars);
   /** @type {() => Promise<Json[]>} */
   const conversationOf = async () => /** @type {any} */ (run).messages ?? (await run.history()).messages;
-  if (exported.messages.some((/** @type {Json} */ message) => attachmentsOf(message).some(contentOf))) {
+  if (exported.messages.some((/** @type {Json} */ message) => attachmentsOf(message).length > 0)) {
     const messages = await conversationOf();
-    leaveOut(exported.messages, messages, await steps.rejected(messages));
+    exported.messages = withNotes(exported.messages, messages, await steps.rejected(messages));
   }
   const history = forms[api](exported), form = promptForms[api];
   if (model) {
@@ -47,32 +47,6 @@ export async function historyFor(run, api, options) {
     else history.messages = withoutThinking(history.messages);
   }
   return /** @type {any} */ (history);
-}
-
-/**
- * leaveOut puts notes in the place of rejected attachments. An export has no ids, so it finds them by their content. One that the user
- * has sent again stays.
- * @param {Json[]} exported
- * @param {Json[]} conversation the same as AG-UI messages
- * @param {Set<Json>} rejected
- */
-function leaveOut(exported, conversation, rejected) {
-  if (rejected.size === 0) return;
-  const unwanted = new Set([...rejected].flatMap(attachmentsOf).map(essenceOf).filter(Boolean));
-  for (const part of conversation.filter((message) => !rejected.has(message)).flatMap(attachmentsOf)) unwanted.delete(essenceOf(part));
-  for (const message of exported.filter((message) => attachmentsOf(message).length > 0)) {
-    message.content = objectsIn(message.content).map((part) => (unwanted.has(essenceOf(part)) ? { ...leftOut } : part));
-  }
-}
-
-/** contentOf returns the data, the URL or the id of an attachment of AG-UI, Anthropic or OpenAI. @param {Json} part */
-const contentOf = ({ source, image_url, file, input_audio }) =>
-  source?.value ?? source?.data ?? source?.url ?? source?.file_id ?? image_url?.url ?? file?.file_data ?? file?.file_id ?? input_audio?.data;
-
-/** essenceOf is the same for all spellings of base64. The export can change the last character of data that was cut off. @param {Json} part */
-function essenceOf(part) {
-  const content = String(contentOf(part) ?? "");
-  return /^https?:/.test(content) ? content : content.replace(/^data:[^,]*,|[^=]=*$|[^0-9a-z]/gi, "");
 }
 
 /** itemsOf returns a message as input of the Responses API. @param {Json} message @returns {Json[]} */

@@ -6,9 +6,8 @@ import re
 from collections.abc import Iterator
 from typing import Any, Literal, get_args
 
-from .._attachments import attachments_of, read_rejected
+from .._attachments import read_rejected
 from .._cluster._nodes import thread_path
-from .._conversation import LEFT_OUT
 from .._earlier_records import EarlierRecords
 from .._errors import RunlogError
 from .._events import Json
@@ -16,7 +15,7 @@ from .._run import Run
 from ._originals import with_originals
 from ._prompt_forms import PROMPT_FORMS
 from ._thinking import EarlierThinking, is_as_signed, without_thinking
-from ._wire import objects_in, texts_of
+from ._wire import texts_of
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
 
@@ -60,7 +59,7 @@ async def history_for(
         raise RunlogError("upgrade_pending", "history_for needs a newer version of runlog on the nodes")
     messages: list[Json] = envelope["messages"]
     if rejected := await run._on_host(read_rejected(run._execution, run.messages)):
-        _leave_out(messages, run.messages, rejected)
+        messages = rejected.with_notes(messages)
     history, form = _in_form(format, messages, envelope.get("system")), PROMPT_FORMS[format]
     if model:
         restoring = with_originals(history[form.member], form, model, run.messages, EarlierRecords(run._execution))
@@ -78,24 +77,6 @@ def _in_form(format: Format, messages: list[Json], system: str | None) -> Json:
     if format == "gemini":
         return _for_gemini(messages)
     return {"messages": messages} | ({"system": system} if system else {})
-
-
-def _leave_out(exported: list[Json], conversation: list[Json], rejected: set[str]) -> None:
-    """An export has no ids, so this finds attachments by their content. One that the user has sent again stays."""
-    parts = [(one["id"] in rejected, _essence_of(part)) for one in conversation for part in attachments_of(one)]
-    unwanted = {essence for is_rejected, essence in parts if is_rejected and essence and (False, essence) not in parts}
-    for message in filter(attachments_of, exported):
-        message["content"] = [{**LEFT_OUT} if _essence_of(part) in unwanted else part for part in message["content"]]
-
-
-def _essence_of(part: Json) -> str:
-    """Returns the data, the URL or the id of an attachment of AG-UI, Anthropic or OpenAI, in one spelling."""
-    holders = objects_in([part.get(name) for name in ("source", "image_url", "file", "input_audio")])
-    found = (one[name] for one in holders for name in ("value", "data", "url", "file_data", "file_id") if name in one)
-    if (content := str(next(found, ""))).startswith(("http:", "https:")):
-        return content
-    # The export can change the last character of data that was cut off.
-    return re.sub(r"^data:[^,]*,|[^0-9A-Za-z]", "", content.rstrip("=")[:-1])
 
 
 def _items_of(message: Json) -> Iterator[Json]:
