@@ -1,4 +1,4 @@
-// Which attachments a provider has rejected.
+// Python's _verdicts.py explains these rules.
 
 /**
  * @typedef {Record<string, any>} Json
@@ -7,13 +7,10 @@
  *   isLastTry?: boolean, rejection?: { reason: string, turn: number, isUnsure: boolean } }} File
  */
 
-/** A record names only the last attachments of its prompt. */
 export const mostNames = 32;
-
-/** The runs that may tell nothing about an attachment. */
 const mostIdleRuns = 10;
 
-/** What an error blames. The first match counts. @type {Array<[string, RegExp]>} */
+/** @type {Array<[string, RegExp]>} */
 const blamed = [
   ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|model_not_found/i],
   ["attachment", /(?<![\w/-])(invalid_|input_)?(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal)(s|ing|_?(url|data|id|type))?(?![\w-])/i],
@@ -36,7 +33,7 @@ export class Verdicts {
   /** @type {File[]} */
   files = [];
   #messages;
-  /** The reasons for which prompts without new attachments fail. @type {Set<string>} */
+  /** @type {Set<string>} */
   #unrelated = new Set();
 
   /** @param {Json[]} messages */
@@ -49,12 +46,12 @@ export class Verdicts {
     this.files.push({ at, part, name, runsLeft: mostIdleRuns, failures: 0 });
   }
 
-  /** isOpen reports whether an attachment before the next reply has no verdict yet. @param {number} said */
+  /** @param {number} said */
   isOpen(said) {
     return this.files.some(({ at, runsLeft }) => runsLeft > 0 && !this.#hasReply(said, at));
   }
 
-  /** @param {Call[]} calls of the next run @param {number} end the place of its last message */
+  /** @param {Call[]} calls @param {number} end the place of its last message */
   judge(calls, end) {
     const turn = this.#messages.findLastIndex(({ role }, at) => at <= end && role === "user"), files = this.files.filter(({ at }) => at <= end);
     const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn), has = matcherOf(calls, sent);
@@ -83,7 +80,7 @@ export class Verdicts {
       ([file, { text }]) => text.includes(urlOf(file)),
       ([file]) => !file.isAccepted,
       ([file]) => !file.isAnswered,
-      ([file]) => file.isAccepted && file.part.source?.type !== "data", // a link can have expired
+      ([file]) => file.isAccepted && file.part.source?.type !== "data",
       ([{ at, part }, { text }]) => this.#messages[at].content[/content[.[](\d+)/.exec(text)?.[1] ?? -1] === part,
     ];
     return signs.reduce((left, sign) => (left.some(sign) ? left.filter(sign) : left), failed);
@@ -117,7 +114,7 @@ export class Verdicts {
 const urlOf = ({ part: { source } }) => (source?.type !== "data" && source?.value) || "\0";
 
 /**
- * matcherOf tells whether a call had an attachment. A library can download or convert one, so unknown names stand for the last missing ones.
+ * matcherOf tells whether a call had an attachment.
  * @param {Call[]} calls @param {File[]} files
  */
 function matcherOf(calls, files) {

@@ -12,8 +12,7 @@ export const leftOut = { type: "text", text: "[left out: an attachment that coul
 /** The outcomes of earlier runs. @type {WeakMap<object, Map<string, any>>} */
 const memories = new WeakMap(), mostMemories = 10_000;
 
-/** The members that lead to the data, the URL or the id of an attachment. */
-const holders = "source image_url image file input_audio inlineData inline_data fileData file_data value data base64 url file_url fileUri file_uri file_id reference".split(" ");
+const contentMembers = "source image_url image file input_audio inlineData inline_data fileData file_data value data base64 url file_url fileUri file_uri file_id reference".split(" ");
 
 /** attachmentsOf returns those of a user's message. @param {Json} message @returns {Json[]} */
 export const attachmentsOf = ({ role = "user", parts, content = parts }) =>
@@ -23,11 +22,11 @@ export const attachmentsOf = ({ role = "user", parts, content = parts }) =>
 function contentOf(part) {
   if (typeof part === "string" || part instanceof URL) return String(part);
   if (part?.byteLength >= 0) return /** @type {any} */ (globalThis).Buffer?.from(part).toString("base64") ?? String(part.byteLength);
-  const holder = holders.find((name) => part?.[name]);
-  return holder && contentOf(part[holder]);
+  const member = contentMembers.find((name) => part?.[name]);
+  return member && contentOf(part[member]);
 }
 
-/** sampleOf is short, and the same for all spellings of base64. @param {Json} part */
+/** sampleOf is the same for all spellings of base64. @param {Json} part */
 function sampleOf(part) {
   let text = String(contentOf(part)).replace(/^data:[^,]*,/, "");
   if (/^(\w{2,5}:|file)/.test(text)) return URL.canParse(text) ? new URL(text).href : text;
@@ -63,7 +62,7 @@ export async function readRejected(nodes, hold, messages) {
 }
 
 /**
- * follow reads an earlier run if an attachment has no verdict yet, or if the run has said nothing.
+ * follow reads the earlier runs that can change a verdict.
  * @param {import("./nodes.js").Nodes} nodes
  * @param {import("./hold.js").Hold} hold
  * @param {Json[]} messages
