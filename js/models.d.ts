@@ -73,6 +73,7 @@ export declare function durableTool<Args = any, Result = unknown>(
 export interface Histories {
   /** Chat Completions. LangChain.js takes these messages, too. */
   openai: { messages: any[] };
+  /** For OpenAI's SDK. OpenAI Agents and LangChain.js have other forms of these items. */
   responses: { input: any[] };
   anthropic: { messages: any[]; system?: string };
   /** Google's SDK takes `systemInstruction` in `config`. */

@@ -106,6 +106,14 @@ it("a job that is not bound is refused if it has an equal question, but the conv
   assert.equal(model.requests.length, 1);
 });
 
+it("instructions may quote the last answer of another run with an equal question", async () => {
+  const { completions } = (await clients.openai({ url: mock.script().url, fetch: durableFetch })).chat, greeting = "Welcome to the pizza shop!";
+  const ask = async () => (await completions.create({ model: "m", messages: [{ role: "system", content: `Begin with: ${greeting}` }, { role: "user", content: "Yes" }] })).id;
+  const agreeing = (user) => [{ id: "a", role: "assistant", content: user === "Bob" ? greeting : "Pizza?" }, { id: "y", role: "user", content: "Yes" }];
+  const [[result]] = await together(["Ann", "Bob"], async (user) => (user === "Ann" ? ask().then(ask) : "idle"), agreeing);
+  assert.equal(result, "chatcmpl-2");
+});
+
 it("a prompt may equal the question of another run if it is bound, or if that run asks by itself", async () => {
   const model = mock.script(echo), sent = Promise.withResolvers();
   const [[result]] = await together(["Ann", "Continue"], async (user) => {

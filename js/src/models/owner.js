@@ -40,7 +40,7 @@ export async function isOfOtherRun({ steps, scope }, { format, body, text }) {
     const isFamily = other.callerRunId === own.runId || own.callerRunId === other.runId; // they pass texts to each other
     if (isFamily || turns.get(others)?.has(turn) || !quotes(last.asks, lastTextOf(other, "user"))) return false;
     // Two users can both say "yes". Then the answer before that shows the conversation.
-    const answer = JSON.stringify(lastTextOf(other, "assistant")).slice(1, -1);
+    const answer = JSON.stringify(lastTextOf(other, "assistant")); // as a whole text, because instructions can quote a greeting
     return !hasOwnQuestion || (answer.length >= shortestQuote && text.includes(answer) && !JSON.stringify(own.messages).includes(answer));
   });
   if (suspects.length === 0) return false;

@@ -77,7 +77,7 @@ export const promptForms = {
     format: anthropic,
     list: "messages",
     nameInPath,
-    piecesOf: ({ content }) => objectsIn(content).filter(({ text }) => text !== ""),
+    piecesOf: ({ content }) => objectsIn(content).filter(({ type, text }) => type !== "text" || text?.trim()),
     pieceFor: (text) => ({ type: "text", text }),
     joined: (blocks) => [{ role: "assistant", content: blocks.slice(0, blocks.findLastIndex(({ type }) => !/thinking$/.test(type)) + 1) }],
     callsIn: ({ content }) => objectsIn(content).filter(({ type }) => type === "tool_use"),

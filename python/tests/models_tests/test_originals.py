@@ -146,3 +146,10 @@ async def test_what_a_provider_would_reject(stage: Stage, providers: Providers, 
     history = json.dumps((await stage.turn(lambda run: history_for(run, format, model="m"))).result)
     assert re.search(case["has"], history)
     assert not re.search(case["lacks"], history)
+
+
+async def test_members_that_the_sdk_of_google_does_not_know(stage: Stage, providers: Providers) -> None:
+    model = providers.model({"before": [{"text": "Hi.", "novelty": 1}, {"novelPart": {}}], "text": "Done."})
+    for text in ("Go.", "Go on."):
+        await stage.turn(agent_of(model, "gemini", stream=False), text)
+    assert [part["text"] for part in prompts_of(model, "gemini")[1][1]["parts"]] == ["Hi.", "Done.", ""]

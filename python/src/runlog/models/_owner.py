@@ -65,7 +65,7 @@ def _quotes(prompt: str, run: Run[Any]) -> bool:
 
 def _has_answer_of(other: Run[Any], request: ModelRequest, own: Run[Any]) -> bool:
     """Two users can both say "yes". Then the answer before that shows the conversation."""
-    answer = json.dumps(_last_text_of(other, "assistant"), ensure_ascii=False)[1:-1]
+    answer = json.dumps(_last_text_of(other, "assistant"), ensure_ascii=False)  # whole: instructions can quote it
     is_quoted = len(answer) >= _SHORTEST_QUOTE and answer in request.text
     return is_quoted and answer not in json.dumps(own.messages, ensure_ascii=False, default=str)
 

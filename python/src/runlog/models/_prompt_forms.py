@@ -14,6 +14,16 @@ from ._anthropic import content_of
 from ._wire import objects_in, without
 
 _CALLS = ("function_call", "custom_tool_call")  # of Responses
+_GEMINI_MEMBERS: dict[str, tuple[str, ...]] = {  # of a part, each with its own members
+    "text": (),
+    "thought": (),
+    "thoughtSignature": (),
+    "functionCall": ("id", "name", "args"),
+    "inlineData": ("mimeType", "data"),
+    "fileData": ("mimeType", "fileUri"),
+    "executableCode": ("language", "code"),
+    "codeExecutionResult": ("outcome", "output"),
+}
 
 
 class PromptForm(ABC):
@@ -111,7 +121,7 @@ class _AnthropicForm(PromptForm):
 
     def pieces_of(self, stored: Json) -> list[Json]:
         blocks = stored["body"]["content"] if "body" in stored else content_of(stored["frames"])
-        return [block for block in blocks if block.get("text") != ""]
+        return [block for block in blocks if block["type"] != "text" or (block.get("text") or "").strip()]
 
     def piece_for(self, text: str) -> Json:
         return {"type": "text", "text": text}
@@ -155,7 +165,8 @@ class _GeminiForm(PromptForm):
             call = part.get("functionCall")
             return call.get("name") if call is not None else part.get("text") != "" or part.get("thoughtSignature")
 
-        return [*filter(has_content, _body_of(stored)["candidates"][0]["content"]["parts"])]
+        parts = map(_known_part, _body_of(stored)["candidates"][0]["content"]["parts"])
+        return [part for part in parts if part and has_content(part)]
 
     def piece_for(self, text: str) -> Json:
         return {"text": text}
@@ -170,8 +181,6 @@ class _GeminiForm(PromptForm):
         return _inside(_inside(items, "parts"), "functionResponse")
 
     def connect(self, call: Json, exported: Json, result: Json, used_ids: set[object]) -> None:
-        for name in ("willContinue", "partialArgs"):
-            call.pop(name, None)
         call |= {"args": exported["args"]} if exported["args"] else {}
         result |= {name: call[name] for name in ("id", "name") if call.get(name)}
         result["response"]["result"] = _value_of(result["response"]["result"])
@@ -188,6 +197,16 @@ PROMPT_FORMS = {
 def _body_of(stored: Json) -> Json:
     body: Json = stored.get("body") or stored["frames"][0]
     return body
+
+
+def _known_part(part: Json) -> Json:
+    """Google's SDK accepts unknown members in an answer, but not in a prompt. A part of an unknown kind is empty."""
+    known = {
+        name: {one: part[name][one] for one in inner if one in part[name]} if inner else part[name]
+        for name, inner in _GEMINI_MEMBERS.items()
+        if part.get(name) is not None
+    }
+    return known if without(known, "thought", "thoughtSignature") else {}
 
 
 def _inside(objects: list[Json], name: str) -> list[Json]:
