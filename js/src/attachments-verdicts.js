@@ -1,4 +1,4 @@
-// Python's _verdicts.py explains these rules.
+// Which attachments a provider has rejected.
 
 /**
  * @typedef {Record<string, any>} Json
@@ -7,10 +7,13 @@
  *   isLastTry?: boolean, rejection?: { reason: string, turn: number, isUnsure: boolean } }} File
  */
 
+/** A record names only the last attachments of its prompt. */
 export const mostNames = 32;
+
+/** The runs that may tell nothing about an attachment. */
 const mostIdleRuns = 10;
 
-/** @type {Array<[string, RegExp]>} */
+/** What an error blames. The first match counts. @type {Array<[string, RegExp]>} */
 const blamed = [
   ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|model_not_found/i],
   ["attachment", /(?<![\w/-])(invalid_|input_)?(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal)(s|ing|_?(url|data|id|type))?(?![\w-])/i],
@@ -33,7 +36,7 @@ export class Verdicts {
   /** @type {File[]} */
   files = [];
   #messages;
-  /** @type {Set<string>} */
+  /** The reasons for which prompts without new attachments fail. @type {Set<string>} */
   #unrelated = new Set();
 
   /** @param {Json[]} messages */
@@ -46,12 +49,12 @@ export class Verdicts {
     this.files.push({ at, part, name, runsLeft: mostIdleRuns, failures: 0 });
   }
 
-  /** @param {number} said */
+  /** isOpen reports whether an attachment before the next reply has no verdict yet. @param {number} said */
   isOpen(said) {
     return this.files.some(({ at, runsLeft }) => runsLeft > 0 && !this.#hasReply(said, at));
   }
 
-  /** @param {Call[]} calls @param {number} end the place of its last message */
+  /** @param {Call[]} calls of the next run @param {number} end the place of its last message */
   judge(calls, end) {
     const turn = this.#messages.findLastIndex(({ role }, at) => at <= end && role === "user"), files = this.files.filter(({ at }) => at <= end);
     const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn), has = matcherOf(calls, sent);
@@ -80,7 +83,7 @@ export class Verdicts {
       ([file, { text }]) => text.includes(urlOf(file)),
       ([file]) => !file.isAccepted,
       ([file]) => !file.isAnswered,
-      ([file]) => file.isAccepted && file.part.source?.type !== "data",
+      ([file]) => file.isAccepted && file.part.source?.type !== "data", // a link can have expired
       ([{ at, part }, { text }]) => this.#messages[at].content[/content[.[](\d+)/.exec(text)?.[1] ?? -1] === part,
     ];
     return signs.reduce((left, sign) => (left.some(sign) ? left.filter(sign) : left), failed);
@@ -114,7 +117,7 @@ export class Verdicts {
 const urlOf = ({ part: { source } }) => (source?.type !== "data" && source?.value) || "\0";
 
 /**
- * matcherOf tells whether a call had an attachment.
+ * matcherOf tells whether a call had an attachment. A library can download or convert one, so unknown names stand for the last missing ones.
  * @param {Call[]} calls @param {File[]} files
  */
 function matcherOf(calls, files) {

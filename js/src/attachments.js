@@ -1,16 +1,12 @@
 // A provider can reject an attachment. The conversation keeps it, and the runs after it must not fail, too.
 import { digest } from "./digest.js";
-import { hasCode } from "./error.js";
-import { runPath } from "./nodes.js";
+import { EarlierRecords, writerOf } from "./earlier-records.js";
 import { Verdicts, callOf, mostNames } from "./attachments-verdicts.js";
 
 /** @typedef {Record<string, any>} Json */
 
 /** What the model gets in the place of an attachment. */
 export const leftOut = { type: "text", text: "[left out: an attachment that could not be read]" };
-
-/** The outcomes of earlier runs. @type {WeakMap<object, Map<string, any>>} */
-const memories = new WeakMap(), mostMemories = 10_000;
 
 const contentMembers = "source image_url image file input_audio inlineData inline_data fileData file_data value data base64 url file_url fileUri file_uri file_id reference".split(" ");
 
@@ -70,50 +66,31 @@ export async function readRejected(nodes, hold, messages) {
  * @param {Verdicts} verdicts
  */
 async function follow(nodes, hold, messages, newest, verdicts) {
-  const read = (/** @type {string} */ runId, /** @type {string} */ path) =>
-    nodes.json(runPath(runId, `${path}&consistency=linearizable`), { signal: hold.signal, patienceMs: Infinity })
-      .catch((error) => (hasCode(error, "forbidden", "run_not_found", "run_deleted") ? {} : Promise.reject(error)));
-  const memory = memories.get(nodes) ?? new Map();
-  memories.set(nodes, memory);
-  const { runIds = [] } = await read(hold.runId, "/transcript?scope=branch&at=0&messages=0"), all = new Set(runIds);
+  const earlier = new EarlierRecords(nodes, hold), runIds = await earlier.runIds(), all = new Set(runIds);
   const spoken = new Map(messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]));
   const first = runIds.findLastIndex((/** @type {string} */ runId) => (spoken.get(runId) ?? newest) < verdicts.files[0].at);
   const unanswered = messages.findLastIndex(({ role }, at) => role === "user" && messages[at + 1]?.role === "user");
   let end = -1;
   for (const runId of runIds.slice(Math.max(first, 0))) {
-    if (runId === hold.runId || (end > unanswered && !verdicts.isOpen(newest))) break;
+    if (end > unanswered && !verdicts.isOpen(newest)) break;
     const said = spoken.get(runId);
     if (said !== undefined && !verdicts.isOpen(said)) continue;
-    const outcome = memory.get(runId) ?? (await outcomeOf(read, runId));
-    if (memory.set(runId, outcome).size > mostMemories) memory.delete(memory.keys().next().value);
+    const outcome = await earlier.once(`outcome ${runId}`, () => outcomeOf(earlier, runId));
     end = Math.max(said ?? -1, messages.findLastIndex(({ id }) => id === outcome.lastId));
     if (end >= newest) break;
     if (end >= 0) verdicts.judge(outcome.calls, end);
   }
 }
 
-/** @param {Function} read @param {string} runId */
-async function outcomeOf(read, runId) {
+/** @param {EarlierRecords} earlier @param {string} runId */
+async function outcomeOf(earlier, runId) {
   const calls = [], others = [];
-  for (let page = { next: 0, tail: 1, records: /** @type {Json[]} */ ([]) }; page.next < page.tail; ) {
-    page = await read(runId, `/records?from=${page.next}`);
-    for (const { event: { event: record } } of page.records ?? []) {
-      if (/(^|\/)model[#:][^/]*$/.test(record?.step)) calls.push(callOf(record));
-      else if (record?.failure ?? record?.cause) others.push({ ...callOf({ error: "", cause: record.failure ?? record.cause }), isOther: true });
-    }
+  for await (const record of earlier.of(runId)) {
+    if (/(^|\/)model[#:][^/]*$/.test(record.step)) calls.push(callOf(record));
+    else if (record.failure ?? record.cause) others.push({ ...callOf({ error: "", cause: record.failure ?? record.cause }), isOther: true });
   }
   if (calls.every(({ isAnswered }) => isAnswered)) calls.push(...others.filter(({ blames }) => blames === "attachment"));
-  return { calls, lastId: (await read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id };
-}
-
-/**
- * writerOf returns the run whose step has said a message. The id of such a message contains `RUN-EPOCH-NUMBER`.
- * @param {string} id
- * @param {Set<unknown>} runIds
- */
-function writerOf(id, runIds) {
-  const starts = [0, ...[...id.matchAll(/-/g)].map(({ index }) => index + 1)], ends = [...id.matchAll(/(?=-\d+-\d+)/g)].reverse();
-  for (const start of starts) for (const { index } of ends) if (runIds.has(id.slice(start, index))) return id.slice(start, index);
+  return { calls, lastId: (await earlier.read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id };
 }
 
 /**

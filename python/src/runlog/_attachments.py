@@ -3,28 +3,21 @@
 import base64
 import hashlib
 import re
-import weakref
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from ._cluster._nodes import Nodes, run_path
-from ._cluster._reading import members_of
 from ._conversation import LEFT_OUT
-from ._errors import RunlogError
+from ._earlier_records import EarlierRecords, writer_of
 from ._events import Json
 from ._steps._execution import Execution
 from ._verdicts import MAX_NAMES, Call, File, Verdicts, call_of
 
 _MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")
-_MAX_MEMORIES = 10_000
 # The members that lead to the data, the URL or the id of an attachment, in the forms of all libraries.
 _HOLDERS = (
     *("source", "image_url", "image", "file", "input_audio", "inlineData", "inline_data", "fileData", "file_data"),
     *("value", "data", "base64", "url", "file_url", "fileUri", "file_uri", "file_id", "reference"),
 )
-
-_Outcome = tuple[list[Call], str]  # with the id of the run's last message
-_memories = weakref.WeakKeyDictionary[Nodes, dict[str, _Outcome]]()  # each later turn needs them again
 
 
 class RejectedMessages(set[str]):
@@ -115,63 +108,35 @@ async def _follow(execution: Execution, messages: list[Json], newest: int, verdi
 
     The status of a run does not tell how its model calls have ended, because an agent can catch the error.
     """
-    nodes, own = execution.nodes, execution.hold.run_id
-    run_ids = (await _read(nodes, own, "/transcript", scope="branch", at=0, messages=0)).get("runIds", [])
+    earlier = EarlierRecords(execution)
+    run_ids = await earlier.run_ids()
     known, places, end = {*run_ids}, {one["id"]: at for at, one in enumerate(messages)}, -1
-    spoken = {_writer_of(one["id"], known): at for at, one in enumerate(messages) if one["role"] == "assistant"}
+    spoken = {writer_of(one["id"], known): at for at, one in enumerate(messages) if one["role"] == "assistant"}
     first = max((n for n, run_id in enumerate(run_ids) if spoken.get(run_id, newest) < verdicts.files[0].at), default=0)
     unanswered = max(
         (at for at in range(newest) if messages[at]["role"] == messages[at + 1]["role"] == "user"), default=-1
     )
     for run_id in run_ids[first:]:
-        if run_id == own or (end > unanswered and not verdicts.is_open(newest)):
+        if end > unanswered and not verdicts.is_open(newest):
             break
         if run_id in spoken and not verdicts.is_open(spoken[run_id]):
             continue
-        calls, last_id = await _outcome_of(nodes, run_id)
+        calls, last_id = await earlier.once(_outcome_of, run_id)
         if (end := max(spoken.get(run_id, -1), places.get(last_id, -1))) >= newest:
             break  # a retry gets the prompt of the run that has failed
         if end >= 0:
-            verdicts.judge(calls, end)
+            verdicts.judge([Call(*call) for call in calls], end)
 
 
-def _writer_of(id: str, run_ids: Collection[str]) -> str | None:
-    """Returns the run whose step has said a message. The id of such a message contains `RUN-EPOCH-NUMBER`."""
-    ends = [one.start() for one in re.finditer(r"(?=-\d+-\d+)", id)]
-    parts = (id[start.end() : end] for start in re.finditer("^|-", id) for end in reversed(ends))
-    return next((part for part in parts if part in run_ids), None)
-
-
-async def _outcome_of(nodes: Nodes, run_id: str) -> _Outcome:
-    memory = _memories.setdefault(nodes, {})
-    if not (outcome := memory.get(run_id)):
-        last = (await _read(nodes, run_id, "/transcript", scope="branch", messages=1)).get("messages")
-        memory[run_id] = outcome = await _calls_of(nodes, run_id), last[-1]["id"] if last else ""
-        if len(memory) > _MAX_MEMORIES:
-            del memory[next(iter(memory))]
-    return outcome
-
-
-async def _calls_of(nodes: Nodes, run_id: str) -> list[Call]:
+async def _outcome_of(earlier: EarlierRecords, run_id: str) -> tuple[list[Call], str]:
+    """Returns the model calls of a run, and the id of its last message."""
     calls, others = list[Call](), list[Call]()
-    page: Json = {"next": 0, "tail": 1}
-    while page and page["next"] < page["tail"]:
-        page = await _read(nodes, run_id, "/records", from_=page["next"])
-        for record in map(members_of, page.get("records", ())):
-            if _MODEL_STEP.search(str(record.get("step"))):
-                calls.append(call_of(record))
-            elif cause := record.get("failure") or record.get("cause"):
-                others.append(call_of({"error": "", "cause": cause})._replace(is_other=True))
+    async for record in earlier.of(run_id):
+        if _MODEL_STEP.search(str(record.get("step"))):
+            calls.append(call_of(record))
+        elif cause := record.get("failure") or record.get("cause"):
+            others.append(call_of({"error": "", "cause": cause})._replace(is_other=True))
     if all(call.is_answered for call in calls):
         calls += [call for call in others if call.blames == "attachment"]
-    return calls
-
-
-async def _read(nodes: Nodes, run_id: str, path: str, **query: Any) -> Json:
-    """Returns an empty answer if this host may not read it, or if the run is gone."""
-    try:
-        return await nodes.read(run_path(run_id, path), **query)
-    except RunlogError as error:
-        if error.code in ("forbidden", "run_not_found", "run_deleted"):
-            return {}
-        raise
+    last = (await earlier.read(run_id, "/transcript", scope="branch", messages=1)).get("messages")
+    return calls, last[-1]["id"] if last else ""
