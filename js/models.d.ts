@@ -96,8 +96,7 @@ export interface HistoryOptions {
 /**
  * Returns the branch of the conversation up to the run's question, in the form of an API. Each host gets the same.
  * It is the export of the cluster, so each call has a result, and ids that the provider would reject are changed. A note replaces the
- * attachments that no model has answered, once a request with them has got the status 400, 404, 413, 415 or 422, also if the agent has
- * caught the error.
+ * attachments that a provider has rejected, also if the agent has caught the error.
  *
  * @example
  * await anthropic.messages.create({ model, max_tokens: 1000, ...(await historyFor(run, "anthropic")) });
