@@ -125,6 +125,17 @@ it("a prompt may equal the question of another run if it is bound, or if that ru
   assert.equal(result, "For Continue");
 });
 
+it("a run may go on with a prompt that equals the question of another run", async () => {
+  const model = mock.script(echo), asked = barrier(2), { completions } = (await clients.openai({ url: model.url, fetch: durableFetch })).chat;
+  const [[result]] = await together(["Ann", "Continue"], async (user) => {
+    await say(model, user).then(asked);
+    if (user !== "Ann") return "idle";
+    await say(model, "Continue");
+    return (await completions.create({ model: "m", messages: [{ role: "user", content: "Continue" }, { role: "tool", tool_call_id: "c", content: "paid" }] })).id;
+  });
+  assert.equal(result, "chatcmpl-4");
+});
+
 it("each request in the context of an ended run is refused, with the reason", { timeout: 30_000 }, async () => {
   const model = mock.script(echo), over = Promise.withResolvers();
   let worker;

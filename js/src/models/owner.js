@@ -1,5 +1,6 @@
 // Notices jobs of shared queues that the program has not bound. Such a request has the same context and the same cause as the next
 // request of the run itself, so only its content can show the mistake.
+import { digest } from "../digest.js";
 import { pause } from "../pause.js";
 import { workingAgents } from "../steps/agents.js";
 import { isBound } from "../steps/scope.js";
@@ -12,6 +13,9 @@ const shortestQuote = 20;
 
 /** For each run that has given its own question to a model: the numbers of results that have followed it. @type {WeakMap<object, Set<number>>} */
 const turns = new WeakMap();
+
+/** For each run, the digests of its other prompts. A user of another run can ask the same by chance. @type {WeakMap<object, Set<string>>} */
+const prompts = new WeakMap();
 
 /** How long another run has to send its question by itself. It cannot while it waits for the request that is held back. */
 const patienceMs = 2000;
@@ -35,18 +39,20 @@ export async function isOfOtherRun({ steps, scope }, { format, body, text }) {
     turns.set(steps, (turns.get(steps) ?? new Set()).add(turn));
     return false;
   }
-  if (isBound() || !turns.has(steps)) return false;
-  const suspects = [...workingAgents].filter(([others, other]) => {
+  const known = prompts.get(steps) ?? new Set();
+  prompts.set(steps, known);
+  const prompt = await digest(last.asks), isOwn = isBound() || !turns.has(steps) || known.has(prompt);
+  const suspects = isOwn ? [] : [...workingAgents].filter(([others, other]) => {
     const isFamily = other.callerRunId === own.runId || own.callerRunId === other.runId; // they pass texts to each other
     if (isFamily || turns.get(others)?.has(turn) || !quotes(last.asks, lastTextOf(other, "user"))) return false;
     // Two users can both say "yes". Then the answer before that shows the conversation.
     const answer = JSON.stringify(lastTextOf(other, "assistant")); // as a whole text, because instructions can quote a greeting
     return !hasOwnQuestion || (answer.length >= shortestQuote && text.includes(answer) && !JSON.stringify(own.messages).includes(answer));
   });
-  if (suspects.length === 0) return false;
   const isWaiting = () => suspects.some(([others]) => !turns.get(others)?.has(turn)), letGo = scope.keepRun();
   for (let waited = 0; waited < patienceMs && isWaiting(); waited += 20) await pause(20);
   letGo();
+  if (!isWaiting() && !hasOwnQuestion) known.add(prompt);
   return isWaiting();
 }
 

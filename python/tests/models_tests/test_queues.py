@@ -184,6 +184,27 @@ async def test_a_prompt_may_equal_the_question_of_another_run(stage: Stage, prov
     await asyncio.gather(stage.take(other, run_id), stage.turn(agent, "Ann"))
 
 
+async def test_a_run_may_go_on_with_such_a_prompt(stage: Stage, providers: Providers) -> None:
+    model, asked, done = providers.model(ECHO), asyncio.Event(), asyncio.Event()
+
+    async def other(_: runlog.Run) -> None:
+        await model.say("Continue")
+        asked.set()
+        await done.wait()
+
+    async def agent(_: runlog.Run) -> None:
+        await asked.wait()
+        await model.say("Ann")
+        await model.say("Continue")
+        messages = [{"role": "user", "content": "Continue"}, {"role": "tool", "tool_call_id": "c", "content": "paid"}]
+        await model.openai.chat.completions.create(model="m", messages=messages)
+        done.set()
+
+    run_id = await stage.ask("Continue", thread_id=f"{stage.thread_id}:other")
+    await asyncio.gather(stage.take(other, run_id), stage.turn(agent, "Ann"))
+    assert len(model.requests()) == 4
+
+
 async def test_a_worker_outside_all_runs_causes_a_warning(
     stage: Stage,
     providers: Providers,

@@ -25,6 +25,8 @@ _ADVICE = "If runs share a queue, wrap each job in bind_to_run"
 _lock = threading.Lock()
 _turns: weakref.WeakKeyDictionary[Run[Any], set[int]] = weakref.WeakKeyDictionary()
 """For each run that has given its own question to a model: the numbers of results that have followed it."""
+_prompts: weakref.WeakKeyDictionary[Run[Any], set[int]] = weakref.WeakKeyDictionary()
+"""For each run, the hashes of its other prompts. A user of another run can ask the same by chance."""
 
 
 def warn_outside_runs() -> None:
@@ -44,11 +46,18 @@ async def check_owner(run: Run[Any], request: ModelRequest) -> None:
         if has_own_question and turn.results not in _turns.get(run, ()):
             _turns.setdefault(run, set()).add(turn.results)
             return
-    if bound_run.get() is run or run not in _turns:
-        return
+        known = _prompts.setdefault(run, set())
+    if bound_run.get() is not run and run in _turns and hash(prompt) not in known:
+        await _let_others_ask(run, request, prompt)
+    if not has_own_question:
+        known.add(hash(prompt))
+
+
+async def _let_others_ask(run: Run[Any], request: ModelRequest, prompt: str) -> None:
+    turn = request.turn
     waiting = (other for other in working_runs.copy() if turn.results not in _turns.get(other, ()))
     suspects = [other for other in waiting if not _are_family(run, other) and _quotes(prompt, other)]
-    if has_own_question:
+    if _quotes(prompt, run):
         suspects = [other for other in suspects if _has_answer_of(other, request, own=run)]
     for _ in range(round(_PATIENCE / _PAUSE)):
         if all(turn.results in _turns.get(other, ()) for other in suspects):
