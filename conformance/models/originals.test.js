@@ -3,68 +3,11 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { mock, play } from "./stage.js";
-import { durableFetch, durableTool, historyFor } from "@runlog/client/models";
-import { clients } from "./libraries.js";
+import { durableFetch, historyFor, questionFor } from "@runlog/client/models";
+import { apis, loop, model } from "./loops.js";
 
-const { kept, rejected } = JSON.parse(readFileSync(new URL("originals.json", import.meta.url), "utf8"));
-const model = "m", charge = durableTool("charge", ({ euros }) => ({ paid: euros })), asText = async (args) => JSON.stringify(await charge(args));
-const calls = [{ id: "functions.charge:{n}", name: "charge", args: { euros: 5 } }, { id: `${"long".repeat(20)}{n}`, name: "charge", args: { euros: 7 } }];
-
-/** `ask` returns the items that a program adds to its prompt for an answer, and `answer` those for the results. */
-const apis = {
-  openai: {
-    list: "messages",
-    question: (content) => ({ role: "user", content }),
-    async ask(where, stream, messages) {
-      const { completions } = (await clients.openai(where)).chat;
-      const { message } = (await (stream ? completions.stream({ model, messages }).finalChatCompletion() : completions.create({ model, messages }))).choices[0];
-      return [message];
-    },
-    answer: ([{ tool_calls = [] }]) => Promise.all(tool_calls.map(async (call) => ({ role: "tool", tool_call_id: call.id, content: await asText(JSON.parse(call.function.arguments)) }))),
-  },
-  responses: {
-    list: "input",
-    question: (content) => ({ role: "user", content }),
-    async ask(where, stream, input) {
-      const { responses } = await clients.openai(where);
-      return (await (stream ? responses.stream({ model, input }).finalResponse() : responses.create({ model, input }))).output;
-    },
-    answer: (output) => Promise.all(output.filter(({ call_id }) => call_id).map(async (call) => ({ type: "function_call_output", call_id: call.call_id, output: await asText(JSON.parse(call.arguments)) }))),
-  },
-  anthropic: {
-    list: "messages",
-    question: (text) => ({ role: "user", content: [{ type: "text", text }] }),
-    async ask(where, stream, messages) {
-      const { beta } = await clients.anthropic(where), request = { model, max_tokens: 1000, messages };
-      return [{ role: "assistant", content: (await (stream ? beta.messages.stream(request).finalMessage() : beta.messages.create(request))).content }];
-    },
-    async answer([said]) {
-      const content = await Promise.all(said.content.filter(({ type }) => type === "tool_use").map(async ({ id, input }) => ({ type: "tool_result", tool_use_id: id, content: await asText(input) })));
-      return content.length > 0 ? [{ role: "user", content }] : [];
-    },
-  },
-  gemini: {
-    list: "contents",
-    question: (text) => ({ role: "user", parts: [{ text }] }),
-    async ask(where, stream, contents) {
-      const { models } = await clients.google(where), request = { model, contents };
-      const chunks = stream ? await Array.fromAsync(await models.generateContentStream(request)) : [await models.generateContent(request)];
-      return [{ role: "model", parts: chunks.flatMap(({ candidates }) => candidates[0].content.parts) }];
-    },
-    async answer([said]) {
-      const parts = await Promise.all(said.parts.flatMap(({ functionCall }) => functionCall ?? []).map(async ({ id, name, args }) => ({ functionResponse: { id, name, response: { output: await charge(args) } } })));
-      return parts.length > 0 ? [{ role: "user", parts }] : [];
-    },
-  },
-};
-
-async function loop({ ask, answer }, where, stream, prompt) {
-  for (let results; results?.length !== 0; prompt.push(...results)) {
-    const said = await ask(where, stream, prompt);
-    prompt.push(...said);
-    results = await answer(said);
-  }
-}
+const { kept, rejected, addresses, signed } = JSON.parse(readFileSync(new URL("originals.json", import.meta.url), "utf8"));
+const calls = [{ id: "functions.charge:{n}", name: "charge", args: { euros: 5 } }, { id: `${"long".repeat(300)}{n}`, name: "charge", args: { euros: 7 } }];
 
 /** turn plays a run whose first host stops after all its work, and returns the result. */
 async function turn(threadId, content, work) {
@@ -89,14 +32,15 @@ for (const [name, api] of Object.entries(apis)) {
 
     for (const stream of [true, false]) {
       it(`gives the prompts of the SDK alone, ${stream ? "with" : "without"} a stream`, async () => {
-        const alone = mock.script({ turns }), durable = mock.script({ turns }), prompt = [];
+        const alone = mock.script({ turns }), durable = mock.script({ turns }), asking = mock.script({ turns }), prompt = [];
         for (const question of ["Two, please.", "Again.", "Again."]) {
           prompt.push(api.question(question));
           await loop(api, alone, false, prompt);
           await turn(`${name}-${stream}`, question, agentOf(durable, stream));
+          await turn(`${name}-${stream}-text`, question, async (run) => loop(api, { ...asking, fetch: durableFetch }, stream, [api.question(await questionFor(run))]));
         }
         assert.equal(alone.requests.length, 9);
-        assert.deepEqual(promptsOf(durable, api.list), promptsOf(alone, api.list));
+        for (const script of [durable, asking]) assert.deepEqual(promptsOf(script, api.list), promptsOf(alone, api.list));
       });
     }
 
@@ -125,3 +69,27 @@ for (const { what, api, turn: answer, lacks, has } of rejected) {
     assert.doesNotMatch(history, new RegExp(lacks));
   });
 }
+
+const post = async (url, body) => (await durableFetch(url, { method: "POST", body: JSON.stringify(body) })).text();
+
+for (const { api, model: name, path } of addresses) {
+  it(`a history finds the answers of ${name}`, async () => {
+    const { url } = mock.script({ turns: [{ before: kept[api], text: "Done." }] }), threadId = crypto.randomUUID();
+    await turn(threadId, "Go.", async (run) => post(url + path, { anthropic_version: "1", ...(await historyFor(run, api)) }));
+    assert.match(JSON.stringify(await turn(threadId, "Go on.", (run) => historyFor(run, api, { model: name }))), /Summary 1|print\(1/);
+  });
+}
+
+it("a history finds the answers of runs whose ids begin alike", async () => {
+  const where = { ...mock.script({ turns: [{ reasoning: "Thought {n}", text: "Done {n}" }] }), fetch: durableFetch };
+  for (const runId of ["chat", "chat-1"]) {
+    await play(() => apis.openai.ask(where, true, []), { runId, threadId: "alike", input: { messages: [{ id: `${runId}?`, role: "user", content: "Go." }] } });
+  }
+  const history = await turn("alike", "Go on.", (run) => historyFor(run, "openai", { model }));
+  assert.deepEqual(JSON.stringify(history).match(/Thought \d/g), ["Thought 1", "Thought 2"]);
+});
+
+it("thinking has the same digests as in the Python package", async () => {
+  const { messages } = await play(() => post(`${mock.script({ turns: [signed.turn] }).url}/messages`, signed.request));
+  assert.deepEqual(messages.flatMap(({ metadata }) => metadata ?? []), [signed.metadata, signed.metadata]);
+});

@@ -1,6 +1,7 @@
 // The step records of the earlier runs of a branch. They have what the conversation does not show.
 import { hasCode } from "./error.js";
 import { runPath } from "./nodes.js";
+import { warnOnce } from "./warnings.js";
 
 /** @typedef {Record<string, any>} Json */
 
@@ -66,7 +67,10 @@ export class EarlierRecords {
    */
   read(runId, path) {
     return this.#nodes.json(runPath(runId, `${path}&consistency=linearizable`), { signal: this.#hold.signal, patienceMs: Infinity })
-      .catch((error) => (hasCode(error, "forbidden", "run_not_found", "run_deleted") ? {} : Promise.reject(error)));
+      .catch((error) => {
+        if (hasCode(error, "forbidden")) warnOnce("this host may not read the steps of earlier runs, so prompts lack their signatures and keep rejected attachments. Give it write for the whole thread");
+        return hasCode(error, "forbidden", "run_not_found", "run_deleted") ? {} : Promise.reject(error);
+      });
   }
 }
 

@@ -12,6 +12,7 @@ import { isStepRecord } from "./steps/events.js";
  *   newest run that has had its turn. Newer runs are queued, were removed from the queue, or were taken by that run
  * @typedef {History & { runIds: string[] }} Branch `runIds` begins with the oldest run
  * @typedef {{ signal?: AbortSignal, patienceMs?: number }} Init
+ * @typedef {{ runId: string, at: number }} Position in the log of a run
  */
 
 /** asSent returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before. @param {string} id */
@@ -134,6 +135,20 @@ export async function readInput(nodes, hold) {
 }
 
 /**
+ * readAnswers returns the `resume` of a run. Each answer gets the `toolCallId` of its question.
+ * @param {Nodes} nodes
+ * @param {import("./hold.js").Hold} hold
+ * @returns {Promise<Array<Record<string, any>>>}
+ */
+export async function readAnswers(nodes, hold) {
+  /** @type {Array<{ interruptId: string }>} */
+  const resume = (await readInput(nodes, hold))?.resume ?? [];
+  if (resume.length === 0) return [];
+  const { interrupts } = await readQuestion(nodes, hold);
+  return resume.map((answer) => ({ ...answer, toolCallId: interrupts.findLast(({ interruptId }) => interruptId === answer.interruptId)?.interrupt.toolCallId }));
+}
+
+/**
  * readMessages returns the messages up to the question of a run.
  * @param {Nodes} nodes
  * @param {import("./hold.js").Hold} hold
@@ -151,10 +166,11 @@ export async function readMessages(nodes, hold) {
  * @param {import("./hold.js").Hold} hold
  * @param {"openai" | "anthropic"} format
  * @param {number} maxChars
+ * @param {Position} [end] in place of the question
  * @returns {Promise<{ messages: Array<Record<string, any>>, system?: string }>}
  */
-export async function readExport(nodes, hold, format, maxChars) {
-  const query = `head=${encodeURIComponent(firstRunOf(hold))}&at=1&format=${format}&maxChars=${maxChars}&consistency=linearizable`;
+export async function readExport(nodes, hold, format, maxChars, end = { runId: firstRunOf(hold), at: 1 }) {
+  const query = `head=${encodeURIComponent(end.runId)}&at=${end.at}&format=${format}&maxChars=${maxChars}&consistency=linearizable`;
   const exported = await nodes.json(threadPath(hold.threadId, `/envelope?${query}`), { signal: hold.signal, patienceMs: Infinity });
   if (exported.offset === undefined) throw new RunlogError("upgrade_pending", "the node is too old for historyFor. Upgrade all nodes");
   return exported;

@@ -20,6 +20,9 @@ import { framesOf } from "./sse.js";
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
  */
 
+/** LiteLLM puts signatures into the ids of calls. @param {unknown} id @returns {id is string} */
+const fitsLog = (id) => typeof id === "string" && id !== "" && new TextEncoder().encode(id).length <= 1024;
+
 /** @param {Response} response */
 export const keptHeaders = ({ headers }) => Object.fromEntries([...headers].filter(([name]) => name === "x-request-id" || name === "request-id"));
 
@@ -58,7 +61,7 @@ export async function readAnswer(request, response, step, speaker, taken = new S
   if (!speaker?.hasSpoken) for (const piece of format.piecesOf(body)) speaker?.say(piece);
 
   const ids = format.callsOf(body).map(({ id }) => id);
-  const callIds = ids.map((id, at) => (typeof id === "string" && id !== "" && ids.indexOf(id) === at && !taken.has(id) ? id : newId(at)));
+  const callIds = ids.map((id, at) => (fitsLog(id) && ids.indexOf(id) === at && !taken.has(id) ? id : newId(at)));
   for (const id of callIds) taken.add(id);
   if (callIds.some((id, at) => id !== ids[at])) answer.callIds = callIds;
   speaker?.call(callsIn(request, answer));

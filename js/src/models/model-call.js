@@ -10,7 +10,7 @@ import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refus
 import { digestsOf, namesIn } from "./names.js";
 import { withoutKeys } from "./request.js";
 import { Speaker } from "./speaker.js";
-import { continueThread, expectStale, setupOf, signedIn } from "./thinking.js";
+import { continueThread, expectStale, setupIn, signedIn } from "./thinking.js";
 import { expectCalls, forgetCalls, isInTool, unansweredIn } from "./tools.js";
 
 /**
@@ -22,8 +22,6 @@ import { expectCalls, forgetCalls, isInTool, unansweredIn } from "./tools.js";
 const abortGraceMs = 1000;
 /** `setTimeout` fires at once after a longer time. */
 const longestTimerMs = 2 ** 31 - 1;
-/** Google, Azure and Bedrock name the model in the address. */
-const modelInPath = /\/(?:models?|deployments)\/([^/:%]+)/;
 
 /**
  * ModelCall is one request of a library, as a step. The library gets the body only when it is stored, because it cannot take back half
@@ -83,7 +81,7 @@ export class ModelCall {
   async #step() {
     const scope = this.#scope, { format, body, streams } = this.#request, { attempts, delayMs } = this.#settings;
     forgetCalls(scope, format.inputsOf(body));
-    const [own, setup] = await Promise.all([digestsOf(this.#request), format === anthropic ? setupOf(body) : undefined, scope.ready()]);
+    const [own, setup] = await Promise.all([digestsOf(this.#request), format === anthropic ? setupIn(scope, body) : undefined, scope.ready()]);
     this.#setup = setup;
     const retry = { attempts, delayMs, when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient };
     const letGo = scope.keepRun();
@@ -105,7 +103,7 @@ export class ModelCall {
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
     attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents);
     try {
-      const speaker = this.#isSilent ? undefined : new Speaker(attempt), model = request.body.model ?? modelInPath.exec(request.url.pathname)?.[1];
+      const speaker = this.#isSilent ? undefined : new Speaker(attempt), { model } = request;
       if (this.#settings.storeInstructions) await attempt.storeInstructions({ model, ...request.body });
       stop.signal.throwIfAborted();
       const response = await this.#send(stop.signal);
@@ -141,7 +139,7 @@ export class ModelCall {
     const calls = callsIn(this.#request, answer);
     if (!this.#isSilent) for (const { id } of calls) unansweredIn(this.#steps).add(id);
     await expectCalls(this.#scope, calls, this.#isSilent).finally(this.#scope.keepRun());
-    if (this.#request.format === anthropic) continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer));
+    if (this.#setup) continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer), answer.signedWith ?? this.#setup);
     if (answer.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, answer));
     const body = rebuilt(this.#request, answer);
     if ("events" in body) return this.#write(body.events, answer.headers);

@@ -1,7 +1,6 @@
 // An export fits each provider, so it lacks what only one model understands: signatures, reasoning, phases, compaction and unusual ids.
 // Some models reject a conversation without these. The step records have each answer as it came, and this module puts it back.
 // A speech is all that the assistant says until a user or a tool answers.
-import { writerOf } from "../earlier-records.js";
 import { bodyOf } from "./answer.js";
 import { objectsIn, textIn } from "./format.js";
 
@@ -74,8 +73,9 @@ function speechesIn(form, exported, conversation) {
  * @param {Json[]} items
  */
 function keyOf({ callsIn }, items) {
-  const texts = items.filter(({ role }) => role).map(({ content, parts }) => textIn(content ?? objectsIn(parts).filter(({ thought }) => !thought)));
-  return `${items.flatMap(callsIn).length} ${texts.join("").replace(/[\s\p{Cs}\ufffd]/gu, "")}`;
+  const texts = items.filter(({ role }) => role).flatMap(({ content, parts }) =>
+    (typeof content === "string" ? content : objectsIn(content ?? parts).map(({ text, refusal, thought }) => (thought ? "" : (text ?? refusal)))));
+  return `${items.flatMap(callsIn).length} ${texts.join("").replace(/[\s\x85\p{Cs}\ufffd]/gu, "")}`;
 }
 
 /**
@@ -94,6 +94,9 @@ function originalOf(form, messages, answers) {
   }));
 }
 
+/** The id of a model's message begins with `RUN-EPOCH-NUMBER`. The id of a run can end with numbers, too. @param {string} id */
+const writersOf = (id) => [...id.matchAll(/(?=-\d+-\d+)/g)].map(({ index }) => id.slice(0, index));
+
 /**
  * readAnswers returns the stored answers of the runs that have written some messages.
  * @param {import("../earlier-records.js").EarlierRecords} earlier
@@ -102,7 +105,7 @@ function originalOf(form, messages, answers) {
  */
 async function readAnswers(earlier, messages) {
   if (messages.length === 0) return [];
-  const known = new Set(await earlier.runIds()), runIds = [...new Set(messages.flatMap(({ id }) => writerOf(String(id), known) ?? []))], all = [];
+  const writers = new Set(messages.flatMap(({ id }) => writersOf(String(id)))), runIds = (await earlier.runIds()).filter((runId) => writers.has(runId)), all = [];
   const answersOf = (/** @type {string} */ runId) => earlier.once(`answers ${runId}`, async () => {
     const answers = [];
     for await (const { step, value } of earlier.of(runId)) if (/(^|\/)model:[^/]*$/.test(step) && value?.messageId) answers.push(value);

@@ -10,6 +10,7 @@ import { responses } from "./responses.js";
  * @property {import("./format.js").Format} format
  * @property {URL} url
  * @property {import("./format.js").Json} body
+ * @property {string} [model]
  * @property {string} text of the body
  * @property {boolean} streams whether it asks for server-sent events
  * @property {boolean} isList whether it asks for the frames of a stream as a JSON array
@@ -21,6 +22,9 @@ const formats = [chat, responses, anthropic, gemini];
 
 /** Bedrock has a format of its own, and its streams are binary. */
 const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;
+
+/** Google, Azure and Bedrock name the model in the address. Of an ARN, only the last part counts. */
+const modelInPath = /\/(?:models?|tunedModels|endpoints|deployments)\/(?:arn[:%].*?(?:\/|%2F))?([^/:%]+)/i;
 
 /** addressOf returns the URL of a request, and the format that its path stands for. @param {any} input */
 export function addressOf(input) {
@@ -47,7 +51,24 @@ export async function readRequest(input, init) {
 
   const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname), isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
   const streams = format === gemini ? isGeminiStream && !isList : body.stream === true;
-  return { request: { format, url, body, text, streams, isList, headers: new Headers(init?.headers ?? input.headers), signal: init?.signal ?? input.signal }, init: again };
+  const model = body.model ?? modelInPath.exec(url.pathname)?.[1];
+  return { request: { format, url, body, model, text, streams, isList, headers: new Headers(init?.headers ?? input.headers), signal: init?.signal ?? input.signal }, init: again };
+}
+
+/** isSigned reports whether a signature covers the body. @param {ModelRequest} request */
+export const isSigned = ({ headers }) => headers.get("authorization")?.startsWith("AWS4-");
+
+/**
+ * replacing returns what `fetch` needs to send a request with another body.
+ * @param {ModelRequest} request
+ * @param {import("./format.js").Json} body
+ * @returns {RequestInit}
+ */
+export function replacing(request, body) {
+  if (body === request.body) return {};
+  const headers = new Headers(request.headers);
+  headers.delete("content-length");
+  return { headers, body: JSON.stringify(body) };
 }
 
 /**

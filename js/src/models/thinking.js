@@ -28,7 +28,10 @@ function continued(before, { role, type, text, source, id, name, input, tool_use
   return digest(before + canonical([role, type, text, source, id, name, input, tool_use_id, textIn(content), attachments, Boolean(is_error), signature, data]));
 }
 
-/** The digests of the conversations that Anthropic keeps, by the id of their last answer. @type {WeakMap<object, Map<string, Promise<string>>>} */
+/**
+ * The digests of the conversations that Anthropic keeps, by the id of their last answer.
+ * @type {WeakMap<object, Map<string, { all: Promise<string>, setup: string }>>}
+ */
 const threads = new WeakMap();
 
 /**
@@ -38,13 +41,20 @@ const threads = new WeakMap();
  */
 async function digestOf(scope, { messages, thread }) {
   const previous = thread?.previous_message_id;
-  let all = previous ? ((await threads.get(scope)?.get(previous)) ?? "unknown") : "";
+  let all = previous ? ((await threads.get(scope)?.get(previous)?.all) ?? "unknown") : "";
   for (const block of blocksOf(messages)) all = await continued(all, block);
   return all;
 }
 
 /** setupOf returns the digest of the system prompt and the tools of a request. @param {Json} request */
-export const setupOf = ({ system, tools }) => digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
+const setupOf = ({ system, tools }) => digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
+
+/**
+ * setupIn returns the digest of the setup that the model gets. A request that continues a thread need not repeat it.
+ * @param {object} scope
+ * @param {Json} request
+ */
+export const setupIn = (scope, request) => threads.get(scope)?.get(request.thread?.previous_message_id)?.setup ?? setupOf(request);
 
 /**
  * signedIn returns the metadata for the thinking of an answer, by signature. It has the digests of what that is signed with.
@@ -55,7 +65,7 @@ export const setupOf = ({ system, tools }) => digest(canonical([textIn(system), 
 export async function signedIn(scope, request, { content }) {
   const messages = [{ role: "assistant", content }], metadata = new Map();
   if (!hasThinking(messages)) return metadata;
-  const setup = await setupOf(request);
+  const setup = await setupIn(scope, request);
   for await (const [signature, before] of thinkingIn(messages, await digestOf(scope, request))) metadata.set(signature, { [signedAfterKey]: before, [signedWithKey]: setup });
   return metadata;
 }
@@ -79,11 +89,12 @@ async function* thinkingIn(messages, all) {
  * @param {object} scope
  * @param {Json} request
  * @param {Json} answer
+ * @param {string} setup of the answer
  */
-export function continueThread(scope, request, { id, content }) {
+export function continueThread(scope, request, { id, content }, setup) {
   if (!request.thread) return;
   const all = digestOf(scope, { ...request, messages: [...request.messages, { role: "assistant", content }] });
-  threads.set(scope, (threads.get(scope) ?? new Map()).set(id, all));
+  threads.set(scope, (threads.get(scope) ?? new Map()).set(id, { all, setup }));
 }
 
 /** @param {Json[]} messages */
@@ -141,17 +152,14 @@ export function expectStale(steps, { content }) {
 /**
  * withoutStaleThinking drops all thinking of earlier runs and hosts if some was signed with another system prompt or other tools.
  * @param {object} steps
- * @param {import("./request.js").ModelRequest} request
- * @returns {Promise<{ body: Json, changes?: RequestInit }>}
+ * @param {Json} body of a request
  */
-export async function withoutStaleThinking(steps, { body, headers: given }) {
+export async function withoutStaleThinking(steps, body) {
   const setups = histories.get(steps);
-  if (!setups || given.get("authorization")?.startsWith("AWS4-")) return { body }; // that signature covers the body
+  if (!setups) return body;
   const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data), setup = await setupOf(body);
-  if (blocksOf(body.messages).filter(isEarlier).every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)) return { body };
-  const fresh = { ...body, messages: without(body.messages, isEarlier) }, headers = new Headers(given);
-  headers.delete("content-length");
-  return { body: fresh, changes: { headers, body: JSON.stringify(fresh) } };
+  if (blocksOf(body.messages).filter(isEarlier).every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)) return body;
+  return { ...body, messages: without(body.messages, isEarlier) };
 }
 
 /**

@@ -1,11 +1,13 @@
 // Tools of libraries that know nothing of runlog. Not all of them tell a tool the id of its call.
 import { digest } from "../digest.js";
+import { asSent } from "../history.js";
 import { pause } from "../pause.js";
 import { stepOptionsOf, workOf } from "../steps/arguments.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { interruptedResult } from "../steps/events.js";
 import { callerOf } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
+import { earlierCallsOf } from "./earlier-calls.js";
 import { failRun } from "./failure.js";
 import { canonical, parsed } from "./format.js";
 import { warnOutsideRuns } from "./owner.js";
@@ -89,7 +91,8 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     const caller = callerOf(), work = (/** @type {unknown} */ step) => fn(args, step, ...context);
     if (!caller) warnOutsideRuns("a durable tool");
     if (!caller) return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal });
-    const runner = caller.scope.forUsers(), call = takeCall(caller, name, args, context.map(idIn).find((id) => typeof id === "string"));
+    const runner = caller.scope.forUsers(), id = context.map(idIn).find((found) => typeof found === "string");
+    const call = takeCall(caller, name, args, id) ?? (await takeEarlierCall(caller, name, args, id));
     if (call && !call.isSilent) return runner.tool(call.id, work, options).finally(() => unansweredIn(caller.steps).delete(call.id));
     return runner.step(`call:${call?.id ?? `${name}:${(await digest(canonical(args))).slice(0, 8)}`}`, work, options).catch(asToolResult);
   };
@@ -123,15 +126,48 @@ function takeCall({ steps, scope }, name, args, id) {
 }
 
 /**
- * closest returns the call whose arguments agree best. The schema of a tool can add, drop and change members. Among the calls of
- * several answers it takes the newest. That is right if the library has dropped the others, so no tool may take these later.
+ * takeEarlierCall returns the call of an earlier run that a tool answers. A program can also call a tool by itself. So a call needs
+ * its id, its arguments or an approval, with which a person can change the arguments.
+ * @param {NonNullable<ReturnType<typeof callerOf>>} caller
+ * @param {string} name
+ * @param {unknown} given
+ * @param {string | undefined} id
+ */
+async function takeEarlierCall({ steps, scope }, name, given, id) {
+  if (isInTool(scope) || scope.isStopped || steps.isClosed) return undefined;
+  const calls = await earlierCallsOf(steps), { begun } = callsOf(scope);
+  const free = calls.filter((call) => (call.place ?? scope.prefix) === scope.prefix && !begun.has(call.id) && scope.countOf(`tool:${call.id}`) === 0);
+  const fitting = free.filter((call) => call.name === name && (call.isApproved || agreement(call.args, argumentsOf(given)) === agreement(call.args, call.args)));
+  const best = bestFor(given, fitting), withId = calls.find((call) => call.id === id || asSent(call.id) === id);
+  const call = withId ? free.find((other) => other === withId) : (best.find(({ isApproved }) => isApproved) ?? best.at(0));
+  if (!call) return undefined;
+  call.place = scope.prefix;
+  begun.add(call.id);
+  return { id: call.id, isSilent: false };
+}
+
+/** @param {unknown} given */
+const argumentsOf = (given) => (typeof given === "string" ? (parsed(given) ?? given) : given);
+
+/**
+ * bestFor returns the calls whose arguments agree best. The schema of a tool can add, drop and change members.
+ * @template {{ args: unknown }} Call
+ * @param {unknown} given
+ * @param {Call[]} calls
+ */
+function bestFor(given, calls) {
+  const args = argumentsOf(given), scores = calls.map((call) => (canonical(call.args) === canonical(args) ? Infinity : agreement(call.args, args)));
+  return calls.filter((_, at) => scores[at] === Math.max(...scores));
+}
+
+/**
+ * closest returns the best call. Among those of several answers it takes the newest. That is right if the library has dropped the
+ * others, so no tool may take these later.
  * @param {Expected[]} calls
- * @param {any} given
+ * @param {unknown} given
  */
 function closest(calls, given) {
-  const args = typeof given === "string" ? (parsed(given) ?? given) : given;
-  const scores = calls.map((call) => (canonical(call.args) === canonical(args) ? Infinity : agreement(call.args, args)));
-  const best = calls.filter((_, at) => scores[at] === Math.max(...scores));
+  const best = bestFor(given, calls);
   for (const call of best.filter(({ answer }) => answer !== best[0].answer)) {
     call.isDoubtful = true;
     warnOnce(`two answers of models have called ${call.name} with the same arguments, and the tool has taken the newer call. If agents work in parallel, put each into a step`, "a shared call");

@@ -20,10 +20,13 @@ export class Earlier {
   results;
   /** The records of the tools that have ended. @type {import("./past.js").Finished[]} */
   finishedTools;
+  /** The ids of the calls whose tools have begun. */
+  callIds;
 
   /** @param {EarlierStep[]} steps */
   constructor(steps) {
     this.#tools = steps.filter(({ toolCallId }) => toolCallId !== undefined);
+    this.callIds = new Set(this.#tools.map(({ toolCallId }) => toolCallId));
     this.#others = new Map(steps.filter(({ toolCallId }) => toolCallId === undefined).map((step) => [step.name, step]));
     this.results = steps.flatMap(({ result, toolCallId }) => (result ? [{ event: result, toolCallId }] : []));
     this.finishedTools = this.#tools.flatMap(({ name, records }) => records.find(({ event }) => event.step === name)?.event ?? []);

@@ -2,8 +2,9 @@ import { readRejected } from "../attachments.js";
 import { Clock } from "../clock.js";
 import { EarlierRecords } from "../earlier-records.js";
 import { RunlogError, hasCode } from "../error.js";
-import { readExport } from "../history.js";
+import { readAnswers, readExport, readMessages } from "../history.js";
 import { jobsLevel, retriesLevel } from "../level.js";
+import { runPath } from "../nodes.js";
 import { checkOptions, warnOfOptions } from "../option-names.js";
 import { outlasted } from "../hold.js";
 import { pause, turn } from "../pause.js";
@@ -110,6 +111,11 @@ export class Steps {
     return this.#journal.past;
   }
 
+  /** The steps of the earlier runs that have got an answer to the same question. */
+  get earlier() {
+    return this.#journal.earlier;
+  }
+
   /** The first recorded step of the agent that this host has not reached. It is known when `ready` has resolved. */
   get missing() {
     return this.#root.order.missing;
@@ -139,9 +145,22 @@ export class Steps {
    * exported returns the conversation up to the question, in the form of a provider.
    * @param {"openai" | "anthropic"} format
    * @param {number} maxChars
+   * @param {import("../history.js").Position} [end] in place of the question
    */
-  exported(format, maxChars) {
-    return this.keep(() => readExport(this.#nodes, this.#hold, format, maxChars));
+  exported(format, maxChars, end) {
+    return this.keep(() => readExport(this.#nodes, this.#hold, format, maxChars, end));
+  }
+
+  /** question returns the messages and the answers with which the run has begun. @param {unknown} [messages] if the caller has them */
+  async question(messages) {
+    const answers = this.#journal.mayAnswer ? await readAnswers(this.#nodes, this.#hold) : [];
+    return { messages: messages ?? (await readMessages(this.#nodes, this.#hold)), answers };
+  }
+
+  /** position returns the present end of the run's log. @returns {Promise<import("../history.js").Position>} */
+  async position() {
+    const { tail } = await this.#nodes.json(runPath(this.runId, "?consistency=linearizable"), { signal: this.#hold.signal, patienceMs: Infinity });
+    return { runId: this.runId, at: tail };
   }
 
   /** rejected returns the messages whose attachments a provider has rejected in an earlier run. @param {Array<Record<string, any>>} messages */

@@ -1,0 +1,97 @@
+// One run makes a call and asks. The run with the answer calls the tool.
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { cluster, mock, play } from "./stage.js";
+import { durableFetch, durableTool, historyFor, questionFor } from "@runlog/client/models";
+import { crashTest } from "@runlog/client/testing";
+import { libraries } from "./libraries.js";
+import { apis, model } from "./loops.js";
+
+const question = () => ({ messages: [{ id: crypto.randomUUID(), role: "user", content: "Pay." }] });
+const answers = (decisions) => ({ resume: Object.entries(decisions).map(([interruptId, approved]) => ({ interruptId, status: "resolved", payload: { approved } })) });
+const resultsIn = async (run, api = "openai") => JSON.stringify(await historyFor(run, api, { model })).match(/paid \d|Denied|No result|was interrupted/g);
+
+/** asking plays a run whose model makes some calls, and that asks about some of them. `amounts` has the euros of each id. */
+async function asking(amounts, { api = "openai", about = Object.keys(amounts), threadId = crypto.randomUUID() } = {}) {
+  const { url } = mock.script({ turns: [{ reasoning: "Hm.", calls: Object.entries(amounts).map(([id, euros]) => ({ id, name: "charge", args: { euros } })) }] });
+  const effects = [], next = (agent, input = question()) => play(agent, { threadId, input });
+  await next(async (run) => {
+    await apis[api].ask({ url, fetch: durableFetch }, true, [apis[api].question("Pay.")]);
+    for (const id of about) run.interrupt(id, { toolCallId: id in amounts ? id : undefined });
+  });
+  return { next, effects, charge: durableTool("charge", ({ euros }) => (effects.push(euros), `paid ${euros}`)) };
+}
+
+for (const api of Object.keys(apis)) {
+  it(`the history for ${api} has the results that the run has given so far, on each host`, async () => {
+    const { next, charge, effects } = await asking({ "a.1": 5, "a.2": 5 }, { api }), seen = [];
+    const agent = async (run, stop) => {
+      seen.push(await resultsIn(run, api));
+      await run.step("pay", (step) => (step.text("I pay."), charge({ euros: 5 })));
+      await run.tool("a.1", () => "Denied.");
+      await charge({ euros: 5 }); // no call is left for this one
+      seen.push(await resultsIn(run, api));
+      assert.doesNotMatch(JSON.stringify(await historyFor(run, api)), /I pay/);
+      if (!run.takenOver) await stop();
+    };
+    const { runId } = await next(agent, answers({ "a.1": false, "a.2": true })), before = ["No result", "No result"], after = ["Denied", "paid 5"];
+    assert.deepEqual([(await play(agent, { runId })).error, seen, effects], [undefined, [before, after, before, after], [5, 5]]);
+    assert.deepEqual((await next((run) => resultsIn(run, api))).result, after);
+  });
+}
+
+for (const [what, about, input, args, context, wanted] of [
+  ["the approved call, with changed arguments", ["b"], answers({ b: true }), { euros: 3 }, {}, ["No result", "paid 3"]],
+  ["the call with its id", ["b"], answers({ b: true }), { euros: 7 }, { toolCallId: "a" }, ["paid 7", "No result"]],
+  ["the call with its arguments, if the question names none", ["ok"], answers({ ok: true }), { euros: 7, tip: 0 }, {}, ["No result", "paid 7"]],
+  ["a call of the last answer, after a plain message", [], question(), { euros: 5 }, {}, ["paid 5", "No result"]],
+  ["no call with other arguments", [], question(), { euros: 3 }, {}, ["No result", "No result"]],
+]) {
+  it(`a tool that nobody awaits answers ${what}`, async () => {
+    const { next, charge, effects } = await asking({ a: 5, b: 7 }, { about });
+    await next(async () => void charge(args, context), input);
+    assert.deepEqual([(await next((run) => resultsIn(run))).result, effects], [wanted, [args.euros]]);
+  });
+}
+
+it("a tool answers a call whose id the thread has had before", async () => {
+  for (const [n, euros] of [5, 7].entries()) {
+    const { next, charge } = await asking({ a: euros }, { threadId: "again" });
+    const { result } = await next(async (run) => (await charge({ euros }, { toolCallId: "a" }), resultsIn(run)), answers({ a: true }));
+    assert.deepEqual(result, ["paid 5", "paid 7"].slice(0, n + 1));
+  }
+});
+
+it("a tool has its effect once if its run fails, and is retried or answered again", async () => {
+  const { next, charge, effects } = await asking({ a: 5 }), seen = [];
+  const agent = async (run) => {
+    seen.push([await charge({ euros: 3 }), ...(await resultsIn(run))]);
+    throw new Error("the provider is down");
+  };
+  const { runId } = await cluster.log.retry((await next(agent, answers({ a: true }))).runId);
+  await play(agent, { runId });
+  await next(agent, answers({ a: true }));
+  assert.deepEqual([seen, effects], [Array(3).fill(["paid 3", "paid 3"]), [3]]);
+});
+
+it("the next history says that an approved tool was cut off", async () => {
+  const { next } = await asking({ a: 5 });
+  const { runId } = await next((_, stop) => durableTool("charge", stop)({ euros: 5 }), answers({ a: true }));
+  await cluster.log.cancel(runId);
+  assert.deepEqual((await next((run) => resultsIn(run))).result, ["was interrupted"]);
+});
+
+it("an approval survives each crash, and a framework goes on after it", async () => {
+  const where = { ...mock.script({ turns: [{ calls: [{ name: "charge", args: { euros: 5 } }] }, { text: "It is {results}" }] }), fetch: durableFetch };
+  const texts = new Set();
+  await crashTest(async (effect) => {
+    const charge = durableTool("charge", ({ euros }, { key }) => (effect("charge", key), `paid ${euros}`));
+    const answer = await libraries["OpenAI Agents"]({ ...where, charge });
+    return async (run) => {
+      if (!run.input.resume) return run.interrupt("ok", { toolCallId: (await apis.responses.ask(where, true, await questionFor(run)))[0].call_id });
+      await charge({ euros: 5 });
+      texts.add(await answer("You sell pizza.", await questionFor(run)));
+    };
+  }, { input: question(), answer: () => true, timeoutMs: 150_000 });
+  assert.deepEqual([...texts], ["It is paid 5"]);
+});
