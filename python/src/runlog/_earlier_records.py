@@ -11,6 +11,7 @@ from ._cluster._reading import members_of
 from ._errors import RunlogError
 from ._events import Json
 from ._steps._execution import Execution
+from ._warnings import warn_once
 
 _MEMORY_CHARS = 32 << 20
 _ENTRY_CHARS = 200
@@ -69,6 +70,11 @@ class EarlierRecords:
         try:
             return await self._nodes.read(run_path(run_id, path), **query)
         except RunlogError as error:
+            if error.code == "forbidden":
+                warn_once(
+                    "this host may not read the steps of earlier runs, so prompts lack their signatures and keep "
+                    "rejected attachments. Give it write for the whole thread"
+                )
             if error.code in ("forbidden", "run_not_found", "run_deleted"):
                 return {}
             raise

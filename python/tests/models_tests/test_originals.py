@@ -5,16 +5,17 @@ import re
 from pathlib import Path
 from typing import Any
 
+import httpx
 import pytest
 from libraries import FORMATS, Model, Providers, call
 
 import runlog
-from runlog.models import durable_tool, history_for
-from stage import Stage
+from runlog.models import durable_tool, history_for, question_for
+from stage import Stage, question
 
 CASES = json.loads((Path(__file__).parents[3] / "conformance/models/originals.json").read_text())
 MEMBERS = {"openai": "messages", "responses": "input", "anthropic": "messages", "gemini": "contents"}
-CALLS = [call("charge", euros=5) | {"id": "functions.charge:{n}"}, call("charge", euros=7) | {"id": "id" * 40 + "{n}"}]
+CALLS = [call("charge", euros=5) | {"id": "functions.charge:{n}"}, call("charge", euros=7) | {"id": "é" * 600 + "{n}"}]
 
 
 @durable_tool
@@ -27,7 +28,7 @@ def turns_of(format: str) -> list[dict[str, Any]]:
     return [first, {"reasoning": "More, {n}.", "calls": CALLS}, {"reasoning": "Over, {n}.", "text": "Done."}]
 
 
-def question_for(format: str, text: str) -> dict[str, Any]:
+def user_message(format: str, text: str) -> dict[str, Any]:
     forms = {"anthropic": {"content": [{"type": "text", "text": text}]}, "gemini": {"parts": [{"text": text}]}}
     return {"role": "user", **forms.get(format, {"content": text})}
 
@@ -105,12 +106,18 @@ def prompts_of(model: Model, format: str) -> list[Any]:
 @pytest.mark.parametrize("format", FORMATS)
 async def test_the_prompts_of_the_sdk_alone(stage: Stage, providers: Providers, format: str, stream: bool) -> None:
     alone, durable, prompt = providers.model(*turns_of(format), durable=False), providers.model(*turns_of(format)), []
+    asking = providers.model(*turns_of(format))
+
+    async def with_text(run: runlog.Run) -> None:
+        await loop(asking, format, [user_message(format, await question_for(run))], stream)
+
     for text in ("Two, please.", "Again.", "Again."):
-        prompt.append(question_for(format, text))
+        prompt.append(user_message(format, text))
         await loop(alone, format, prompt, stream=False)
         await stage.turn(agent_of(durable, format, stream), text)
+        await stage.take(with_text, await stage.ask(text, thread_id=f"{stage.thread_id}:text"))
     assert len(alone.requests()) == 9
-    assert prompts_of(durable, format) == prompts_of(alone, format)
+    assert prompts_of(durable, format) == prompts_of(alone, format) == prompts_of(asking, format)
 
 
 @pytest.mark.parametrize("format", FORMATS)
@@ -140,7 +147,7 @@ async def test_what_a_provider_would_reject(stage: Stage, providers: Providers, 
     model, format = providers.model({"text": "Done."} | case["turn"]), case["api"]
 
     async def agent(_: runlog.Run) -> None:
-        await ask(model, format, [question_for(format, "Go.")], stream=False)
+        await ask(model, format, [user_message(format, "Go.")], stream=False)
 
     await stage.turn(agent, "Go.")
     history = json.dumps((await stage.turn(lambda run: history_for(run, format, model="m"))).result)
@@ -153,3 +160,32 @@ async def test_members_that_the_sdk_of_google_does_not_know(stage: Stage, provid
     for text in ("Go.", "Go on."):
         await stage.turn(agent_of(model, "gemini", stream=False), text)
     assert [part["text"] for part in prompts_of(model, "gemini")[1][1]["parts"]] == ["Hi.", "Done.", ""]
+
+
+@pytest.mark.parametrize("case", CASES["addresses"], ids=lambda case: case["model"])
+async def test_a_model_that_only_the_address_names(stage: Stage, providers: Providers, case: dict[str, Any]) -> None:
+    model = providers.model({"before": CASES["kept"][case["api"]], "text": "Done."})
+
+    async def agent(run: runlog.Run) -> None:
+        body = {"anthropic_version": "1", **await history_for(run, case["api"])}
+        await model.http(httpx.AsyncClient).post(model.url + case["path"], json=body)
+
+    await stage.turn(agent)
+    history = (await stage.turn(lambda run: history_for(run, case["api"], model=case["model"]))).result
+    assert re.search(r"Summary 1|print\(1", str(history))
+
+
+async def test_runs_whose_ids_begin_alike(stage: Stage, providers: Providers) -> None:
+    agent = agent_of(
+        providers.model({"before": CASES["kept"]["anthropic"], "reasoning": "Hm.", "text": "Ok"}), "anthropic"
+    )
+    for run_id in (stage.thread_id, f"{stage.thread_id}-1"):
+        await stage.log.record(agent, run_id=run_id, thread_id=stage.thread_id, input=question("Go."))
+    history = (await stage.turn(lambda run: history_for(run, "anthropic", model="m"))).result
+    assert re.findall(r"Summary \d", str(history)) == ["Summary 1", "Summary 2"]
+
+
+async def test_thinking_has_the_digests_of_the_javascript_package(stage: Stage, providers: Providers) -> None:
+    model, content = providers.model(CASES["signed"]["turn"]), json.dumps(CASES["signed"]["request"])
+    await stage.turn(lambda _: model.http(httpx.AsyncClient).post(f"{model.url}/messages", content=content))
+    assert [one["metadata"] for one in await stage.messages("reasoning")] == [CASES["signed"]["metadata"]] * 2

@@ -83,14 +83,17 @@ class Scopes:
         self._shared.note(name)
         return f"{name}#{uses[name]}"
 
+    def count_of(self, escaped: str) -> int:
+        """Returns how often this host has used a name in the caller's scope."""
+        return (outer.uses if (outer := self.attempt()) else self._uses)[self._prefix() + escaped]
+
     def is_next(self, escaped: str) -> bool:
         """Returns whether a further step with a name agrees with what earlier hosts have done in the caller's scope."""
         return not self.order().behind or self.is_recorded(escaped)
 
     def is_recorded(self, escaped: str) -> bool:
         """Returns whether an earlier host has called the next step with a name in the caller's scope."""
-        outer, name = self.attempt(), self._prefix() + escaped
-        numbered = f"{name}#{(outer.uses if outer else self._uses)[name] + 1}"
+        numbered = f"{self._prefix()}{escaped}#{self.count_of(escaped) + 1}"
         return numbered in self.order().recorded or self._journal.is_optional(numbered)
 
     def order(self) -> ByName:

@@ -9,8 +9,11 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from .._errors import RunlogError
+from .._steps._execution import Execution
+from .._steps._scopes import escape
 from .._values._annotations import to_json
 from .._warnings import warn_once
+from ._earlier_calls import EarlierCall, EarlierCalls, as_sent
 from ._request import digest
 from ._scopes import Answer, Scopes
 from ._wire import Call
@@ -93,6 +96,30 @@ def take_call(scopes: Scopes, use: Use) -> Match | None:
     _check_other_answers(scopes, best, free, use.name)
     scopes.take(best.answer.step_of(best.call_id))
     return best
+
+
+async def take_earlier_call(execution: Execution, use: Use) -> str | None:
+    """Returns the id of the call of an earlier run that a use answers.
+
+    A program can also call a tool by itself. So a call needs its id, its arguments or an approval, with which a person
+    can change the arguments.
+    """
+    scopes = Scopes.of(execution)
+    if scopes.is_in_tool():
+        return None
+    calls, given = await EarlierCalls.of(execution).all(), _leaves(use.arguments)
+
+    def rank(call: EarlierCall) -> tuple[int, int, bool]:
+        return *_distance(_leaves(call.arguments), given), not call.is_approved
+
+    with_id = [call for call in calls if use.call_id in (call.id, as_sent(call.id))][:1]
+    fitting = (call for call in calls if call.name == use.name and (call.is_approved or rank(call)[0] == 0))
+    for call in with_id or sorted(fitting, key=rank):
+        if scopes.is_free(step := f"tool:{escape(call.id)}") and not execution.scopes.count_of(step):
+            scopes.take(step)
+            scopes.call_ids.add(call.id)
+            return call.id
+    return None
 
 
 def _check_other_answers(scopes: Scopes, best: Match, free: list[Match], name: str) -> None:

@@ -20,10 +20,13 @@ from ._display import Display
 from ._failures import Reply
 from ._matching import let_equal_calls_begin
 from ._owner import check_owner
+from ._question import with_history
 from ._request import ModelRequest
 from ._scopes import Answer, Scopes
 from ._thinking import EarlierThinking, setup_of
 from ._wire import objects_in
+
+_MAX_ID_BYTES = 1024  # in the log. LiteLLM puts signatures into the ids of calls
 
 
 @dataclass(frozen=True)
@@ -83,9 +86,11 @@ def refuse_outside_steps(run: Run) -> None:
 async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
     """Returns the stored answer to a request. Call this in the host's event loop."""
     await check_owner(run, request)
-    execution = run._execution
+    execution, request = run._execution, await with_history(run, request)
+    if not request.is_signed and (body := EarlierThinking.of(execution).without_stale(request.body)):
+        request = request.with_body(body)
     scopes = Scopes.of(execution)
-    scope, is_silent = scopes.current(), settings.is_silent or any(one.is_tool for one in scopes.enclosing())
+    scope, is_silent = scopes.current(), settings.is_silent or scopes.is_in_tool()
     scope.forget_calls_in(request.text)
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
@@ -161,7 +166,8 @@ def _give_ids(request: ModelRequest, stored: Json, used: set[str], key: str) -> 
     """Gemini gives its calls no ids, and parallel answers can have the same. The SDK does not see the new ones."""
     given, ids = [call.id for call in calls_in(request, stored)], []
     for index, id in enumerate(given):
-        ids.append(id if id and isinstance(id, str) and id not in used else f"call_{key[:16]}_{index}")
+        fits = isinstance(id, str) and len(id.encode(errors="surrogatepass")) <= _MAX_ID_BYTES
+        ids.append(id if id and fits and id not in used else f"call_{key[:16]}_{index}")
         used.add(ids[-1])
     if ids != given:
         stored["callIds"] = ids

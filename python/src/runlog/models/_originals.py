@@ -9,13 +9,15 @@ import re
 from collections.abc import Sized
 from dataclasses import dataclass, field
 
-from .._earlier_records import EarlierRecords, writer_of
+from .._earlier_records import EarlierRecords
 from .._events import Json
 from ._prompt_forms import PromptForm
 from ._wire import objects_in, texts_of
 
 _PARALLEL_READS = 8
 _MODEL_STEP = re.compile("(^|/)model:[^/]*$")
+# The id of a model's message begins with `RUN-EPOCH-NUMBER`. The id of a run can end with numbers, too.
+_END_OF_RUN_ID = re.compile(r"(?=-\d+-\d+)")
 # The export drops blank texts, and replaces half a surrogate pair. A stored text can have a pair in two halves.
 _UNSTABLE = re.compile(r"[\s\ud800-\udfff\ufffd\U00010000-\U0010ffff]")
 
@@ -77,7 +79,8 @@ def _key_of(items: list[Json], calls: Sized) -> tuple[int, str]:
     """Is equal for all forms of a speech."""
     texts: list[str] = []
     for item in (one for one in items if one.get("role")):
-        texts += texts_of(item.get("content") or [one for one in item.get("parts", ()) if not one.get("thought")])
+        parts = [one for one in objects_in(item.get("content") or item.get("parts")) if not one.get("thought")]
+        texts += texts_of([one.get("refusal") or one for one in parts] or item.get("content"))
     return len(calls), _UNSTABLE.sub("", "".join(texts))
 
 
@@ -96,8 +99,8 @@ def _original_of(form: PromptForm, messages: list[Json], answers: dict[str, Json
 
 async def _read_answers(earlier: EarlierRecords, messages: list[Json]) -> list[Json]:
     """Returns the stored answers of the runs that have written some messages."""
-    known = {*await earlier.run_ids()} if messages else set()
-    run_ids = [*dict.fromkeys(filter(None, (writer_of(one["id"], known) for one in messages)))]
+    writers = {one["id"][: end.start()] for one in messages for end in _END_OF_RUN_ID.finditer(one["id"])}
+    run_ids = [run_id for run_id in await earlier.run_ids() if run_id in writers] if writers else []
     answers: list[Json] = []
     for at in range(0, len(run_ids), _PARALLEL_READS):
         reads = (earlier.once(_answers_of, run_id) for run_id in run_ids[at : at + _PARALLEL_READS])

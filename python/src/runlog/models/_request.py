@@ -24,7 +24,7 @@ _WIRES: dict[str, tuple[type[Wire], tuple[str, ...]]] = {  # by the end of a pat
     ":generateContent": (Gemini, ("contents",)),
     ":streamGenerateContent": (Gemini, ("contents",)),
 }
-_MODEL_IN_PATH = re.compile(r"/(?:models?|deployments)/([^/:]+)")
+_MODEL_IN_PATH = re.compile(r"/(?:models?|tunedModels|endpoints|deployments)/(?:arn:[^/]*/)?([^/:]+)")
 _BEDROCK = re.compile(r"/model/.+/(converse|converse-stream|invoke|invoke-with-response-stream)/?$")
 _SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig|credential|^code$", re.IGNORECASE)
 _SHORTEST_SECRET = 8
@@ -51,8 +51,12 @@ class Digests(NamedTuple):
 class ModelRequest:
     """A request in one of the wire formats. Its `digests` name its step."""
 
-    def __init__(self, wire: type[Wire], url: Any, body: Json, secrets: Iterable[str]) -> None:
-        self.wire, self.body = wire, body
+    def __init__(
+        self, wire: type[Wire], url: Any, body: Json, secrets: Iterable[str], *, is_signed: bool = False
+    ) -> None:
+        self.wire, self.body, self._url = wire, body, url
+        self.is_signed = is_signed
+        """Whether a signature covers the body."""
         in_path = _MODEL_IN_PATH.search(url.path)
         self.model = str(body.get("model") or (in_path[1] if in_path else ""))
         self.text = json.dumps([self.model, body], sort_keys=True, ensure_ascii=False)
@@ -62,6 +66,10 @@ class ModelRequest:
         self.turn = wire(body, Display()).turn()
         forms = json.dumps(self.turn), _WORD_WITH_DIGIT.sub("", self.text), _TIME.sub("", self.text), self.text
         self.digests = Digests(*map(digest, forms))
+
+    def with_body(self, body: Json) -> "ModelRequest":
+        """Returns the request that is sent in the place of this one."""
+        return ModelRequest(self.wire, self._url, body, self._secrets)
 
     def without_secrets(self, text: str) -> str:
         """Errors can quote a key."""
@@ -98,7 +106,8 @@ def model_request(request: Any, content: bytes) -> ModelRequest | None:
         return None
     if wire is Anthropic and not ("messages" in body and body.keys() & {"model", "anthropic_version"}):
         return None
-    return ModelRequest(wire, request.url, body, _secrets_of(request, body))
+    is_signed = request.headers.get("authorization", "").startswith("AWS4-")
+    return ModelRequest(wire, request.url, body, _secrets_of(request, body), is_signed=is_signed)
 
 
 def digest(text: str) -> str:

@@ -85,6 +85,10 @@ class Scopes:
                 return
         yield self._agent
 
+    def is_in_tool(self) -> bool:
+        """Returns whether the caller is inside a tool."""
+        return any(scope.is_tool for scope in self.enclosing())
+
     def is_free(self, step: str) -> bool:
         """Returns whether the caller may take the step of a call. A scope that this host has skipped can have it."""
         scope = self.current()

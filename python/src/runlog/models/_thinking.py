@@ -4,7 +4,7 @@ A library can have sent those in another form than the conversation has, for exa
 run of the thread would then fail. So a reasoning message has a digest of what came before it.
 
 The signature also covers the system prompt and the tools, which a clock or a deploy changes. Only the next request
-shows those, so the transport compares them.
+shows those, so the transport compares them. The JavaScript package computes the same digests.
 """
 
 import hashlib
@@ -17,17 +17,7 @@ from .._steps._execution import Execution
 from ._display import SIGNED_AFTER, SIGNED_WITH
 from ._wire import objects_in, texts_of, without
 
-_MEMBERS = (
-    "type",
-    "text",
-    "source",
-    "id",
-    "name",
-    "input",
-    "tool_use_id",
-    "signature",
-    "data",
-)  # the model reads these
+_MEMBERS = ("role", "type", "text", "source", "id", "name", "input", "tool_use_id")  # the model reads these
 
 
 class EarlierThinking:
@@ -67,28 +57,19 @@ class EarlierThinking:
 def setup_of(request: Json) -> str:
     """Returns the digest of the system prompt and the tools of a request."""
     tools = [without(tool, "cache_control") for tool in objects_in(request.get("tools"))]
-    setup = json.dumps(["".join(texts_of(request.get("system"))), tools], sort_keys=True)
-    return hashlib.sha256(setup.encode()).hexdigest()[:16]
+    return _digest("", ["".join(texts_of(request.get("system"))), tools])
 
 
 def digest_of(messages: Any) -> str:
-    """Returns the digest of the messages of a request."""
-    digest = hashlib.sha256()
-    for block in _blocks_of(messages):
-        digest.update(_essence_of(block))
-    return digest.hexdigest()[:16]
+    """Returns the digest for thinking that follows some messages."""
+    return ["", *(digest for _, digest in _with_digests(messages))][-1]
 
 
 def is_as_signed(messages: list[Json], conversation: Iterable[Any]) -> bool:
     """Returns whether all thinking in an export follows what it was signed with, as far as the conversation knows."""
     signed = {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_AFTER) for one in conversation}
-    digest = hashlib.sha256()
-    for block in _blocks_of(messages):
-        wanted = signed.get(_signature_in(block)) if _is_thinking(block) else None
-        if wanted and wanted != digest.hexdigest()[:16]:
-            return False
-        digest.update(_essence_of(block))
-    return True
+    thinking = ((block, digest) for block, digest in _with_digests(messages) if _is_thinking(block))
+    return all(signed.get(_signature_in(block)) in (None, digest) for block, digest in thinking)
 
 
 def without_thinking(messages: list[Json]) -> list[Json]:
@@ -130,8 +111,19 @@ def _blocks_of(messages: Any) -> Iterator[Json]:
             yield block | {"role": message.get("role")}
 
 
-def _essence_of(block: Json) -> bytes:
-    content = block.get("content")  # of the result of a tool
-    sources = [part["source"] for part in objects_in(content) if "source" in part]
-    result = ["".join(texts_of(content)), sources, bool(block.get("is_error"))]
-    return json.dumps([block["role"], *map(block.get, _MEMBERS), *result], sort_keys=True).encode()
+def _with_digests(messages: Any) -> Iterator[tuple[Json, str]]:
+    """Yields each block, with the digest of all up to the last block that is no thinking."""
+    whole = before_thinking = ""
+    for block in _blocks_of(messages):
+        content = block.get("content")  # of the result of a tool
+        sources = [part["source"] for part in objects_in(content) if "source" in part]
+        result = ["".join(texts_of(content)), sources, bool(block.get("is_error"))]
+        whole = _digest(whole, [*map(block.get, _MEMBERS), *result, block.get("signature"), block.get("data")])
+        before_thinking = before_thinking if _is_thinking(block) else whole
+        yield block, before_thinking
+
+
+def _digest(before: str, value: object) -> str:
+    text = before + json.dumps(value, sort_keys=True, ensure_ascii=False, separators=(",", ":"))
+    pairs_joined = text.encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")
+    return hashlib.sha256(pairs_joined.encode(errors="backslashreplace")).hexdigest()[:32]

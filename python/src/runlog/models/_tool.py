@@ -19,7 +19,7 @@ from .._steps._function_task import Options, perform
 from .._steps._scopes import escape
 from .._times import timeout_of
 from ._caller import run_of_caller, wait_for
-from ._matching import Use, durable_names, take_call
+from ._matching import Use, durable_names, take_call, take_earlier_call
 from ._scopes import Scopes
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -52,6 +52,9 @@ def durable_tool(
 
     The function keeps its signature. Put this decorator below that of your library. `name` is the name that the model
     knows, by default that of the function. The other options are those of `Run.tool`.
+
+    After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Deny a call with
+    `run.tool(call_id, lambda _: "Denied.")`.
 
     If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. If
     the tools still cannot tell the calls apart, the run fails with `ambiguous_call`.
@@ -123,8 +126,11 @@ class _Tool:
             match = take_call(Scopes.of(execution), use)
         except RunlogError as error:
             raise execution.fail(error) from None
-        name = match.answer.step_of(match.call_id) if match else escape(use.own_step)
-        call_id = match.call_id if match and not match.answer.is_silent else None
+        if match:
+            name, call_id = match.answer.step_of(match.call_id), None if match.answer.is_silent else match.call_id
+        else:
+            call_id = await take_earlier_call(execution, use)
+            name = escape(f"tool:{call_id}" if call_id else use.own_step)
         try:
             return await perform(execution, name, function, dataclasses.replace(self._options, call_id=call_id))
         except StepFailed as failure:

@@ -1,0 +1,112 @@
+"""One run makes a call and asks. The run with the answer calls the tool."""
+
+import asyncio
+import json
+import re
+from collections.abc import Iterable
+from typing import Any
+
+import pytest
+from libraries import FORMATS, Providers, call
+from test_originals import ask, user_message
+
+import ledger
+import runlog
+from runlog.models import durable_tool, history_for
+from stage import Stage
+
+
+@durable_tool
+async def charge(euros: int, tip: int = 0, tool_call_id: str | None = None) -> str:
+    ledger.note(paid := f"paid {euros + tip}")
+    return paid
+
+
+def answers(decisions: dict[str, bool]) -> dict[str, Any]:
+    given = [{"interruptId": id, "status": "resolved", "payload": {"approved": yes}} for id, yes in decisions.items()]
+    return {"resume": given}
+
+
+async def results_in(run: runlog.Run, format: str = "openai") -> list[str]:
+    return re.findall(
+        r"paid \d|Denied|No result|was interrupted", json.dumps(await history_for(run, format, model="m"))
+    )
+
+
+def asking(providers: Providers, amounts: dict[str, int], about: Iterable[str], format: str = "openai") -> Any:
+    """The model of this agent makes a call for each id, and the agent asks about some."""
+    model = providers.model({"calls": [call("charge", euros=euros) | {"id": id} for id, euros in amounts.items()]})
+
+    async def agent(run: runlog.Run) -> None:
+        await ask(model, format, [user_message(format, "Pay.")], stream=True)
+        for id in about:
+            run.interrupt(id, tool_call_id=id if id in amounts else None)
+
+    return agent
+
+
+@pytest.mark.parametrize("format", FORMATS)
+async def test_a_history_has_the_results_so_far_on_each_host(stage: Stage, providers: Providers, format: str) -> None:
+    await stage.turn(asking(providers, {"a.1": 5, "a.2": 5}, ["a.1", "a.2"], format), status="waiting")
+    seen = []
+
+    async def pay(step: runlog.Step) -> str:
+        step.text("I pay.")
+        return await charge(5)
+
+    async def agent(run: runlog.Run) -> None:
+        seen.append(await results_in(run, format))
+        await run.step("pay", pay)
+        await run.tool("a.1", lambda _: "Denied.")
+        await charge(5)  # no call is left for this one
+        seen.append(await results_in(run, format))
+        assert "I pay" not in str(await history_for(run, format))
+        if not run.taken_over:
+            ledger.note("done")
+            await asyncio.Event().wait()
+
+    await stage.release_at(agent, run_id := await stage.ask(answers({"a.1": False, "a.2": True})), "done")
+    await stage.take(agent, run_id)
+    assert seen == [["No result", "No result"], ["Denied", "paid 5"]] * 2
+    assert ledger.entries() == ["paid 5", "paid 5", "done"]
+    assert (await stage.turn(results_in)).result == ["Denied", "paid 5"]
+
+
+@pytest.mark.parametrize(
+    ("about", "arguments", "wanted"),
+    [
+        (["b"], {"euros": 3}, ["No result", "paid 3"]),
+        (["b"], {"euros": 7, "tool_call_id": "a"}, ["paid 7", "No result"]),
+        (["ok"], {"euros": 7, "tip": 0}, ["No result", "paid 7"]),
+        ([], {"euros": 5}, ["paid 5", "No result"]),
+        ([], {"euros": 3}, ["No result", "No result"]),
+    ],
+    ids=["changed arguments", "an id", "a question without a call", "a plain message", "other arguments"],
+)
+async def test_which_call_a_tool_answers(
+    stage: Stage, providers: Providers, about: list[str], arguments: dict[str, Any], wanted: list[str]
+) -> None:
+    await stage.turn(asking(providers, {"a": 5, "b": 7}, about), status="waiting" if about else "completed")
+    await stage.turn(lambda _: charge(**arguments), answers(dict.fromkeys(about, True)) if about else "Yes")
+    assert (await stage.turn(results_in)).result == wanted
+
+
+async def test_an_id_that_the_thread_has_had_before(stage: Stage, providers: Providers) -> None:
+    for euros in (5, 7):
+        await stage.turn(asking(providers, {"a": euros}, ["a"]), status="waiting")
+        await stage.turn(lambda _, euros=euros: charge(euros, tool_call_id="a"), answers({"a": True}))
+    assert (await stage.turn(results_in)).result == ["paid 5", "paid 7"]
+
+
+async def test_one_effect_if_the_run_is_retried_or_answered_again(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 5}, ["a"]), status="waiting")
+    seen = []
+
+    async def agent(run: runlog.Run) -> None:
+        seen.append([await charge(3), *await results_in(run)])
+        raise RuntimeError("the provider is down")
+
+    await stage.take(agent, run_id := await stage.ask(answers({"a": True})), "failed")
+    await stage.take(agent, await stage.log.retry(run_id), "failed")
+    await stage.turn(agent, answers({"a": True}), "failed")
+    assert (seen, ledger.entries()) == ([["paid 3", "paid 3"]] * 3, ["paid 3"])
