@@ -68,7 +68,7 @@ const logged = (world, feature) => async function* (messages, { threadId, runId,
   const log = /** @type {import("@runlog/client").Runlog} */ (world.log);
   const input = { threadId, runId, parentRunId, resume, messages: messages.slice(messages.findLastIndex(({ role }) => role !== "user") + 1) };
   await log.ask(input, { threadId, runId, parentRunId });
-  await world.host(runId, (run, witness) => invoke(Object.assign(run, { input }), chat, optionsOf(feature, witness)));
+  await world.host(runId, (run, witness) => invoke(run, chat, optionsOf(feature, witness)));
   yield* tailChunks(log, runId);
 };
 

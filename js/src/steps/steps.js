@@ -2,7 +2,7 @@ import { readRejected } from "../attachments.js";
 import { Clock } from "../clock.js";
 import { EarlierRecords } from "../earlier-records.js";
 import { RunlogError, hasCode } from "../error.js";
-import { readAnswers, readExport, readMessages } from "../history.js";
+import { readAnswers, readExport, readInput, readMessages } from "../history.js";
 import { jobsLevel, retriesLevel } from "../level.js";
 import { runPath } from "../nodes.js";
 import { checkOptions, warnOfOptions } from "../option-names.js";
@@ -166,6 +166,11 @@ export class Steps {
   /** rejected returns the messages whose attachments a provider has rejected in an earlier run. @param {Array<Record<string, any>>} messages */
   rejected(messages) {
     return this.keep(() => readRejected(this.#nodes, this.#hold, messages));
+  }
+
+  /** input returns what the run was created with. Call it after `ready`. */
+  input() {
+    return this.keep(() => readInput(this.#nodes, this.#hold));
   }
 
   /** Whether the cluster is known to hide step records from readers. An old one would show them. */

@@ -35,7 +35,8 @@ export async function invoke(run, chat, given) {
   const decided = decidedCalls(history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)));
   loop.reserve(decided.map(([asked]) => asked));
   history.messages = withResults(history.messages, await loop.deny(passed.map(({ interrupt }) => interrupt.toolCallId)));
-  const { resume: answers, parentRunId } = { ...run.input, ...options };
+  const input = run.input ?? (history.interrupts.length > 0 && (await /** @type {any} */ (run)[stepsMember].input())); // `record` gives none
+  const { resume: answers, parentRunId } = { ...input, ...options };
   const isOpen = (/** @type {string} */ id) => !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
   const resume = answers?.filter((/** @type {any} */ { interruptId }) => isOpen(interruptId));
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
