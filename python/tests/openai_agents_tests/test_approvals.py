@@ -4,7 +4,7 @@ import asyncio
 from typing import Any
 
 import pytest
-from agents import Agent, RunContextWrapper, RunHooks, Runner, function_tool
+from agents import Agent, ModelBehaviorError, RunHooks, Runner, function_tool
 from comparison import World
 from features import as_tool, tool
 from provider import call
@@ -169,14 +169,19 @@ async def test_a_tool_that_was_cut_off_does_not_run_again(stage: Stage, inner: b
 
 @pytest.mark.parametrize("reuses_ids", [False, True])
 async def test_the_model_knows_what_the_failed_run_has_done_later(stage: Stage, reuses_ids: bool) -> None:
-    if reuses_ids and hasattr(RunContextWrapper(None), "_tool_invocations"):
-        pytest.skip("this version of the SDK refuses an id that the same run has used")
     world = World()
     world.provider.reuses_ids = reuses_ids
     tools = [tool(world, "pay", "paid", needs_approval=True), tool(world, "mail", "sent")]
-    agent = runs(world.agent("desk", {"Go": call("pay"), "pay": call("mail")}, tools=tools), hooks=Outage(2))
+    desk = world.agent("desk", {"Go": call("pay"), "pay": call("mail")}, tools=tools)
+    agent = runs(desk, hooks=Outage(2))
     await stage.turn(agent, "Go", "waiting")
-    await stage.turn(agent, await reply(stage, YES), "failed")
+    failed = await stage.turn(agent, await reply(stage, YES), "failed")
+    if isinstance(failed.error, ModelBehaviorError):  # newer versions refuse an id that the same run has used
+        state = (await Runner.run(desk, "Go")).to_state()
+        state.approve(*state.get_interruptions())
+        with pytest.raises(ModelBehaviorError, match="Model reused"):  # also without runlog
+            await Runner.run(desk, state)
+        return
     await stage.turn(agent, await reply(stage, YES))
     assert last_results(world) == await stage.contents("tool") == ["paid", "sent"]
     assert [result.get("metadata") for result in await stage.messages("tool")] == [None, None]

@@ -6,7 +6,7 @@ from typing import Any
 import httpx
 import openai
 import pytest
-from agents import ModelSettings, RunConfig, RunContextWrapper, Runner, handoff
+from agents import ModelSettings, RunConfig, Runner, handoff
 from comparison import World
 from features import tool
 from provider import Say, call
@@ -140,8 +140,6 @@ async def test_an_agent_may_catch_the_rejection_of_an_attachment(stage: Stage, a
 
 
 async def test_a_provider_may_use_the_id_of_a_call_again(stage: Stage) -> None:
-    if hasattr(RunContextWrapper(None), "_tool_invocations"):
-        pytest.skip("this version of the SDK refuses such ids")
     world = World()
     world.provider.reuses_ids = True
     desk = world.agent("desk", {"Go": call("look")}, tools=[tool(world, "look")])
