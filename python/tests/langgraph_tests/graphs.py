@@ -3,7 +3,7 @@
 import json
 import uuid
 from collections.abc import AsyncIterator, Iterator
-from typing import Any
+from typing import Any, ClassVar
 
 from langchain_core.language_models import BaseChatModel
 from langchain_core.messages import AIMessage, AIMessageChunk, BaseMessage
@@ -24,10 +24,14 @@ class Model(BaseChatModel):
 
     label: str = "model"
     reuses_ids: bool = False
+    id_suffix: ClassVar[str] = ""
 
     @property
     def _llm_type(self) -> str:
         return "scripted"
+
+    def _id_for(self, name: str) -> str:
+        return (name if self.reuses_ids else f"call_{uuid.uuid4().hex}") + self.id_suffix
 
     def bind_tools(self, *_: Any, **__: Any) -> "Model":
         return self
@@ -41,8 +45,7 @@ class Model(BaseChatModel):
         asked = messages[-1].type != "tool"
         names = [word[1:] for word in messages[-1].text.split() if word.startswith("!")] if asked else []
         chunks: Any = [
-            {"name": name, "args": "{}", "id": name if self.reuses_ids else f"call_{uuid.uuid4().hex}", "index": index}
-            for index, name in enumerate(names)
+            {"name": name, "args": "{}", "id": self._id_for(name), "index": index} for index, name in enumerate(names)
         ]
         point = f"{self.label} {1 if asked else 2}"
         first = AIMessageChunk(f"{point}: {uuid.uuid4()} ")

@@ -120,6 +120,12 @@ async def test_a_no_after_the_payment_tells_of_the_payment(user: Chat, graph: An
     assert keys() == (1, 1)
 
 
+@cases((with_middleware, BESIDE), (in_the_tool, AFTER), (in_a_node, AFTER))
+async def test_a_payment_with_a_long_id(user: Chat, graph: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Cashier, "id_suffix", "x/+=" * 500)
+    await test_a_no_after_the_payment_tells_of_the_payment(user, graph)
+
+
 @cases((with_middleware, AFTER), (in_the_tool, BESIDE), (in_an_inner_agent, AFTER))
 async def test_a_yes_after_a_no_pays(user: Chat, graph: Any) -> None:
     await user.begin(runs(graph()))

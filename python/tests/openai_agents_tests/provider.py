@@ -40,6 +40,7 @@ class Provider:
     def __init__(self, reach: Callable[[str], Awaitable[None]]) -> None:
         """`reach` is called in the middle of each answer."""
         self.reuses_ids = False
+        self.id_suffix = ""
         self.rejects = ""
         """A request with this text gets the status 400."""
         self.faults: list[str] = []
@@ -81,6 +82,8 @@ class Provider:
         ]
         for one, id in zip(calls, say.ids, strict=False):
             one["call_id"] = id
+        for one in calls if self.id_suffix else ():
+            one["call_id"] += self.id_suffix
         form = _completion if request.url.path.endswith("completions") else _response
         whole, events = form(body["model"], nonce, say, calls)
 

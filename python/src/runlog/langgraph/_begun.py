@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import unquote
 
+from .._call_ids import logged_id
 from .._events import Json
 from .._records._earlier import EarlierStep
 from .._records._entries import name_of, scope_of
@@ -149,7 +150,7 @@ class BegunCalls:
         for message in messages_in(values):
             if (id := member_of(message, "id")) not in self._known:
                 self._known |= {id} - {None}
-                for call_id in calls_in(message):
+                for call_id in (logged_id(one) for one in calls_in(message) if one):
                     self._made.add(call_id)
                     self.open.pop(call_id, None)
 

@@ -99,7 +99,7 @@ class _Edit:
                 self._set_call(message, found, id, new.get(id))
         for call in after:
             if call.id not in old:
-                self._new_calls += call_events(message["id"], *call, None)
+                self._new_calls += call.events(message["id"])
         if not message.get("toolCalls"):
             message.pop("toolCalls", None)
 
@@ -111,7 +111,7 @@ class _Edit:
         if results:  # a START would begin another call
             self._needs_snapshot = True
         elif call:
-            self._events += call_events(message["id"], *call, None)
+            self._events += call.events(message["id"])
         else:
             start, _, end = call_events(message["id"], id, found["function"]["name"], "", None)
             self._events += [start, {**end, "metadata": WITHDRAWN}]

@@ -12,8 +12,9 @@ from langchain_core.outputs import ChatGeneration, LLMResult
 from langgraph.constants import START, TAG_NOSTREAM
 from langgraph.errors import ParentCommand
 
+from .._call_ids import logged_id
 from .._cluster._nodes import run_path
-from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, WITHDRAWN, Json, call_events, result_event
+from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, WITHDRAWN, Json, result_event
 from .._holding._live_message import LiveMessage
 from .._steps._execution import Execution
 from ._corrections import Correction, withdrawal_events
@@ -174,10 +175,11 @@ class Display(BaseCallbackHandler):
             shown = self._known.newest_with_call(call_id)
         calls = (call for one in reversed(self._execution.branch["messages"]) for call in one.get("toolCalls") or ())
         old = next((call["function"] for call in calls if is_call(call["id"], call_id)), None)
-        if not shown or not old or (call_id, old["name"], old["arguments"]) in shown.calls:
+        if not shown or not old:
             return []
         only_this = shown._replace(calls=tuple(call for call in shown.calls if call.id == call_id))
-        return [Correction("", only_this, 0, only_this)]
+        is_same = any((call.name, call.arguments) == (old["name"], old["arguments"]) for call in only_this.calls)
+        return [] if is_same else [Correction("", only_this, 0, only_this)]
 
     async def withdraw_asides(self, own_runs: Collection[str]) -> list[Correction]:
         """Removes the texts that came before the run had an answer, also those of earlier hosts.
@@ -203,7 +205,7 @@ class Display(BaseCallbackHandler):
 
     def result_events(self, message: ToolMessage, before: Sequence[Json] = ()) -> list[Json]:
         """Returns the event with a tool's result, unless the call has one. `before` are events of the same append."""
-        call_id = message.tool_call_id
+        call_id = logged_id(message.tool_call_id)
         starts_again = any(event["type"] == "TOOL_CALL_START" and event["toolCallId"] == call_id for event in before)
         if not call_id or message.id in self.hidden or (self._execution.calls.get(call_id) and not starts_again):
             return []
@@ -246,7 +248,7 @@ class Display(BaseCallbackHandler):
                 answer.message.withdraw()
             shown = self._new_message()
             shown.write(text)
-        return shown.end() + [event for call in calls for event in call_events(shown.id, *call, None)]
+        return shown.end() + [event for call in calls for event in call.events(shown.id)]
 
     def _take_answers(self, part_of_namespace: str) -> list[_Answer]:
         with self._lock:

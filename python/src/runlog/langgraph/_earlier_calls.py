@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from .._call_ids import logged_id
 from ._answers import forbids_effect
 from ._begun import BegunCall
 from ._contexts import Contexts
@@ -21,21 +22,22 @@ class EarlierCalls:
         self._saver, self._display, self._contexts, self._begun = saver, display, contexts, begun
         self._store, self._execution = saver.store, saver.store.execution
 
-    def outcome(self, call_id: str, call: str, *, repeat: bool) -> Any:
+    def outcome(self, graph_id: str, call: str, *, repeat: bool) -> Any:
         """Returns the result of a call that was taken back and must not run again. Otherwise it returns None."""
+        call_id = logged_id(graph_id)
         if not (effect := self._store.state.effects.get(call_id)):
             return None
         questions = self._store.state.tool_questions.get(call, ())
         may_run = BegunCall(**effect).may_run_again(call, questions, self._store.answers(), repeat=repeat)
-        return None if may_run and not self._execution.calls.get(call_id) else self._result(call_id)
+        return None if may_run and not self._execution.calls.get(call_id) else self._result(graph_id)
 
     def replace_refusals(self, outputs: Any) -> None:
         """A node that gets a "no" answers the call in place of the tool. But the tool has run before that."""
         for message in messages_in(outputs) if self._store.state.effects else ():
-            call_id = member_of(message, "tool_call_id")
-            if call_id in self._store.state.effects and not self._display.knows(message):
-                for truth in results_in(self._result(call_id)):
-                    if truth.tool_call_id == call_id:
+            graph_id = member_of(message, "tool_call_id")
+            if graph_id and logged_id(graph_id) in self._store.state.effects and not self._display.knows(message):
+                for truth in results_in(self._result(graph_id)):
+                    if truth.tool_call_id == graph_id:
                         overwrite(message, truth)
 
     def continue_as(self, name: str, call_id: str) -> None:
@@ -58,12 +60,13 @@ class EarlierCalls:
         given = [answers[id] for id in self._store.state.tool_questions.get(call, ()) if id in answers]
         return bool(given) and all(forbids_effect(answer, repeat=repeat) for answer in given)
 
-    def _result(self, call_id: str) -> Any:
+    def _result(self, graph_id: str) -> Any:
+        call_id = logged_id(graph_id)
         effect, conversation = self._store.state.effects[call_id], self._execution.branch["messages"]
         self.forget(call_id)
         self._contexts.apply_to_root(effect["context"])
         stored = self._saver.load(effect["result"]) if effect["result"] else None
-        result = result_of(call_id, effect, stored, conversation)
+        result = result_of(graph_id, effect, stored, conversation)
         step = self._execution.journal.earlier.tool(call_id)
         for message in results_in(result):
             # If the model has used the id again, a second event would replace the result of that other call.

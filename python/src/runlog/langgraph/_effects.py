@@ -4,6 +4,7 @@ from typing import Any
 
 from langchain_core.messages import BaseMessage, ToolMessage
 
+from .._call_ids import logged_id
 from .._events import CANCELLED, INTERRUPTED, Json
 from ._format import Operation
 from ._input import result_for
@@ -12,7 +13,7 @@ from ._messages import calls_in, member_of, messages_in, results_in
 
 def message_id_of(call_id: str, effect: Json) -> str:
     """Returns the id of the message with an effect. When a node has written that message, the effect is told."""
-    return f"{effect['run_id']}-{call_id}-effect"
+    return f"{effect['run_id']}-{logged_id(call_id)}-effect"
 
 
 def result_of(call_id: str, effect: Json, stored: Any, conversation: list[Json]) -> Any:
@@ -22,8 +23,8 @@ def result_of(call_id: str, effect: Json, stored: Any, conversation: list[Json])
         content = effect["error"] or (CANCELLED if cancelled else INTERRUPTED)
         stored = ToolMessage(content, tool_call_id=call_id, status="error")
     for message in results_in(stored):
-        if message.tool_call_id == call_id:
-            message.id = message_id_of(call_id, effect)
+        if message.tool_call_id in (call_id, logged_id(call_id)):
+            message.id, message.tool_call_id = message_id_of(call_id, effect), call_id
     return stored
 
 

@@ -6,6 +6,7 @@ from typing import Any
 
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMessage
 
+from .._call_ids import logged_id, provider_id
 from .._conversation import LEFT_OUT, NOT_ANSWERED, noted, readable, source_of, with_notes
 from .._events import Json, to_text
 from ._messages import calls_in
@@ -89,16 +90,19 @@ def _converted(message: Json, conversation: Sequence[Json]) -> list[BaseMessage]
     if message["role"] == "user":
         return [human_message(message)]
     calls = [
-        {"id": call["id"], "name": call["function"]["name"], "args": _arguments(call["function"]["arguments"])}
+        {"id": provider_id(call), "name": call["function"]["name"], "args": _arguments(call["function"]["arguments"])}
         for call in message.get("toolCalls") or ()
     ]
     if not (text := message.get("content") or "") and not calls:
         return []
-    results = [[one for one in conversation if one.get("toolCallId") == call["id"]] for call in calls]
-    return [
-        AIMessage(text, tool_calls=calls, id=message["id"]),
-        *(result_for(call["id"], found, NOT_ANSWERED) for call, found in zip(calls, results, strict=True)),
-    ]
+    results = (_result_of(call, conversation) for call in message.get("toolCalls") or ())
+    return [AIMessage(text, tool_calls=calls, id=message["id"]), *results]
+
+
+def _result_of(call: Json, conversation: Sequence[Json]) -> ToolMessage:
+    result = result_for(call["id"], [one for one in conversation if one.get("toolCallId") == call["id"]], NOT_ANSWERED)
+    result.tool_call_id = provider_id(call)
+    return result
 
 
 def _arguments(text: str) -> Json:
@@ -146,7 +150,8 @@ def has_result(conversation: Sequence[Json], call_id: str, content: str) -> bool
 
 def is_call(id_in_transcript: str, call_id: str | None) -> bool:
     """If a provider uses an id again, the transcript adds `--` and a number to it."""
-    return id_in_transcript == call_id or id_in_transcript.startswith(f"{call_id}--")
+    id = call_id and logged_id(call_id)
+    return id_in_transcript == id or id_in_transcript.startswith(f"{id}--")
 
 
 def _block(part: Json) -> Json:

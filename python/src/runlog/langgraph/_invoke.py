@@ -17,6 +17,7 @@ from langgraph.types import Command, Interrupt
 from pydantic import BaseModel
 
 from .._attachments import read_rejected
+from .._call_ids import logged_id
 from .._cluster._reading import find_run
 from .._conversation import NOT_ANSWERED, without_untrusted
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
@@ -301,13 +302,13 @@ class _Invocation:
         execution, events = self._store.execution, []
         begun = (await Reopening.read(self._saver)).calls().open if owed else {}
         for result in owed:
-            call = begun.get(result.tool_call_id)
+            call = begun.get(call_id := logged_id(result.tool_call_id))
             if call and not (call.result or call.error) and result.content not in (INTERRUPTED, CANCELLED, TIMED_OUT):
                 result.content, result.status = INTERRUPTED, "error"
             elif result.content != NOT_ANSWERED:
                 continue
-            if not execution.calls.get(result.tool_call_id):
-                events.append(result_event(result.tool_call_id, result.text, {"interrupted": True}))
+            if not execution.calls.get(call_id):
+                events.append(result_event(call_id, result.text, {"interrupted": True}))
         if events:
             await execution.commit(events)
         return owed

@@ -10,15 +10,25 @@ from typing import Any, NamedTuple
 from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 from pydantic import BaseModel
 
-from .._events import to_text
+from .._call_ids import id_metadata, logged_id
+from .._events import Json, call_events, to_text
 
 
 class Call(NamedTuple):
     """A tool call. Its arguments are JSON, or the text of a model that is not valid JSON."""
 
-    id: str
+    graph_id: str
     name: str
     arguments: str
+
+    @property
+    def id(self) -> str:
+        """Its id in the log."""
+        return logged_id(self.graph_id)
+
+    def events(self, message_id: str) -> list[Json]:
+        """Returns the events that add the call to a message."""
+        return call_events(message_id, self.id, self.name, self.arguments, id_metadata(self.graph_id))
 
 
 class Shown(NamedTuple):
@@ -36,9 +46,9 @@ def shown_of(message: BaseMessage) -> Shown:
     if isinstance(message, AIMessage):
         made: list[Any] = [*message.tool_calls, *message.invalid_tool_calls]
         calls = (Call(call["id"], call["name"], _text(call["args"] or {})) for call in made)
-        return Shown("assistant", str(message.text), tuple(call for call in calls if call.id and call.name))
+        return Shown("assistant", str(message.text), tuple(call for call in calls if call.graph_id and call.name))
     if isinstance(message, ToolMessage):
-        return Shown("tool", content_of(message), call_id=message.tool_call_id)
+        return Shown("tool", content_of(message), call_id=logged_id(message.tool_call_id))
     return Shown("user" if message.type == "human" else message.type, content_of(message))
 
 

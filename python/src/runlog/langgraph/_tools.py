@@ -23,6 +23,7 @@ from langgraph.errors import GraphBubbleUp, GraphInterrupt
 from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.types import Command, Interrupt
 
+from .._call_ids import logged_id
 from .._events import INTERRUPTED, Json
 from .._records._failures import (
     error_members,
@@ -130,7 +131,7 @@ class ToolCalls(BaseCallbackHandler):
 
     async def perform(self, request: ToolCallRequest, execute: Execute, *, repeat: bool) -> Result:
         """Returns the stored result of a call, or performs the call."""
-        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], request.tool_call["id"] or ""
+        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], _id_of(request)
         with self.fatal():
             if not repeat and not _unrepeatable.get() and not self._has_checkpoints(request.runtime.config):
                 raise ValueError(
@@ -213,7 +214,7 @@ class ToolCalls(BaseCallbackHandler):
         """Returns what a call is known by in all runs. A node can use an id twice, or for other arguments next time."""
         asked = request.tool_call
         content = json.dumps([asked["name"], asked["args"]], default=lambda value: type(value).__name__)
-        call = f"{namespace} {asked['id']} {zlib.crc32(content.encode()):x}"
+        call = f"{namespace} {asked['id'] and _id_of(request)} {zlib.crc32(content.encode()):x}"
         self._uses[namespace][call] += 1
         return f"{call} {self._uses[namespace][call]}"
 
@@ -225,11 +226,11 @@ class ToolCalls(BaseCallbackHandler):
     async def _result(
         self, request: ToolCallRequest, execute: Execute, namespace: str, call: str, repeat: bool
     ) -> Result:
-        call_id, state = request.tool_call["id"] or "", self._store.state
+        call_id, state = _id_of(request), self._store.state
         if call in state.tool_results:
             stored: Result = self._saver.load(state.tool_results[call])
             return stored
-        if (outcome := self._earlier.outcome(call_id, call, repeat=repeat)) is not None:
+        if (outcome := self._earlier.outcome(request.tool_call["id"] or "", call, repeat=repeat)) is not None:
             result: Result = outcome
             await self._store_result(call, result, self._result_events(call_id, result), None)
             return result
@@ -237,7 +238,7 @@ class ToolCalls(BaseCallbackHandler):
         raised_here = self._failures.pop(call, None)
         self._unfinished.pop(call, None)
         if not repeat and call in state.tools_in_progress and not raised_here:
-            result = ToolMessage(INTERRUPTED, tool_call_id=call_id, name=request.tool_call["name"], status="error")
+            result = _error_for(request, INTERRUPTED)
             self._earlier.forget(call_id)
             record = {"step": name, "interrupted": True}
             await self._store_result(call, result, self._result_events(call_id, result), record)
@@ -254,7 +255,7 @@ class ToolCalls(BaseCallbackHandler):
     async def _attempt(
         self, attempt: Attempt, request: ToolCallRequest, execute: Execute, call: str, repeat: bool
     ) -> Result:
-        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], request.tool_call["id"] or ""
+        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], _id_of(request)
         changes: list[Operation] = []
         unrepeatable_before = _unrepeatable.set(_unrepeatable.get() or not repeat)
         try:
@@ -271,7 +272,7 @@ class ToolCalls(BaseCallbackHandler):
         except Exception as error:  # a retry of the node or of the run would repeat the effect
             record = {"step": attempt.name, **unstored_members(error), **attempt.measures()}
             content = f"The tool has run, but its result could not be stored: {record['error']}"
-            result = ToolMessage(content, tool_call_id=call_id, name=request.tool_call["name"], status="error")
+            result = _error_for(request, content)
             events = [*attempt.failure_events(), *self._result_events(call_id, result)]
             await self._store_result(call, result, events, record, changes)
         return result
@@ -304,13 +305,13 @@ class ToolCalls(BaseCallbackHandler):
             await self._execution.begin(record, call_id, may_defer=repeat)
 
     def _result_events(self, call_id: str, result: Result) -> list[Json]:
-        own = [message for message in results_in(result) if message.tool_call_id == call_id]
+        own = [message for message in results_in(result) if logged_id(message.tool_call_id) == call_id]
         return self._display.result_events(own[0]) if own else []
 
     async def _execute(
         self, attempt: Attempt, request: ToolCallRequest, execute: Execute, call: str, repeat: bool
     ) -> Result:
-        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], request.tool_call["id"] or ""
+        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], _id_of(request)
         earlier = self._store.state.tool_answers.get(call)
         answers = self._saver.load(earlier) if earlier else []
         if interrupt_id(call) in self._answers:
@@ -323,7 +324,7 @@ class ToolCalls(BaseCallbackHandler):
         except BaseException as error:
             if attempt.timeout and error is attempt.timeout:
                 content = failed_result(timeout_members(attempt.timeout, repeat=repeat))
-                return ToolMessage(content, tool_call_id=call_id, name=request.tool_call["name"], status="error")
+                return _error_for(request, content)
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
                 check_pause(attempt.name, self._execution.journal.begun)
@@ -364,6 +365,16 @@ class ToolCalls(BaseCallbackHandler):
         """A new host does not pass through finished nodes, so it cannot count how often they have used this id."""
         names = (f"tool:{escape(call_id)}#{number}" for number in itertools.count(1))
         return next(name for name in names if name not in self._execution.journal.finished)
+
+
+def _id_of(request: ToolCallRequest) -> str:
+    """Returns the id that a call has in the log. Only the messages of the graph have that of the provider."""
+    return logged_id(request.tool_call["id"] or "")
+
+
+def _error_for(request: ToolCallRequest, content: str) -> ToolMessage:
+    call = request.tool_call
+    return ToolMessage(content, tool_call_id=call["id"] or "", name=call["name"], status="error")
 
 
 _current_calls: ContextVar[ToolCalls | None] = ContextVar("runlog_tool_calls", default=None)

@@ -9,6 +9,7 @@ from agents.items import TResponseOutputItem, TResponseStreamEvent
 from openai.types.responses import Response, ResponseCompletedEvent, ResponseOutputItemDoneEvent, ResponseUsage
 from openai.types.responses.response_usage import InputTokensDetails, OutputTokensDetails
 
+from .._call_ids import id_metadata, logged_id
 from .._events import Json
 from .._holding._live_message import LiveMessage
 from .._step import Attempt
@@ -62,7 +63,8 @@ class Answer:
             layout = {}
         for item in calls:
             metadata, layout = _metadata(item, "id", "namespace", "provider_data") | layout, {}
-            self._attempt.call(item["call_id"], item["name"], item["arguments"], metadata)
+            metadata |= id_metadata(item["call_id"])
+            self._attempt.call(logged_id(item["call_id"]), item["name"], item["arguments"], metadata)
 
     def _finish_reasoning(self, message: LiveMessage, item: Json, whole: bool) -> None:
         parts = item.get("summary") or item.get("content") or ()

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from agents import Agent, RunResult, RunState, ToolApprovalItem
 
+from .._call_ids import logged_id
 from .._cluster._nodes import thread_path
 from .._cluster._reading import read_step_records
 from .._context import Unstorable, apply_changes, changes_between, snapshot
@@ -132,14 +133,14 @@ class Approvals:
 
 def _questions_of(state: RunState[Any]) -> Iterator[_Question]:
     inner = [
-        _Question(f"{call_id}/{item.call_id}", call_id, item)
+        _Question(logged_id(f"{call_id}/{item.call_id}"), logged_id(call_id), item)
         for call_id, result in paused_tools(state).items()
         for item in result.interruptions
     ]
     known = {(item.agent.name, item.call_id) for _, _, item in inner}
     for item in state.get_interruptions():
         if item.call_id and (item.agent.name, item.call_id) not in known:
-            yield _Question(item.call_id, item.call_id, item)
+            yield _Question(logged_id(item.call_id), logged_id(item.call_id), item)
     yield from inner
 
 

@@ -6,6 +6,7 @@ from typing import Any
 
 from agents import MessageOutputItem, RunResult
 
+from .._call_ids import logged_id
 from .._events import Json, result_event, to_text
 from .._step import Attempt, Step
 from .._steps._execution import Execution
@@ -57,7 +58,7 @@ class Display:
 
     def await_results(self, call_ids: set[str], denied: set[str]) -> None:
         """Notes the calls of an earlier run that get their results in this one, and the rejected ones among them."""
-        self._awaited, self._denied = set(call_ids), set(denied)
+        self._awaited, self._denied = set(map(logged_id, call_ids)), set(denied)
 
     def has_result(self, call_id: str) -> None:
         """Notes that a step has given a call its result."""
@@ -68,9 +69,9 @@ class Display:
         outputs: dict[str, Any] = {}
         for item in items:
             if isinstance(item, dict) and item.get("type") == "function_call":
-                outputs.pop(item["call_id"], None)  # the provider uses the id again
+                outputs.pop(logged_id(item["call_id"]), None)  # the provider uses the id again
             elif isinstance(item, dict) and item.get("type") == "function_call_output":
-                outputs[item["call_id"]] = item["output"]
+                outputs[logged_id(item["call_id"])] = item["output"]
         await self._show(outputs)
 
     async def finish(self, result: RunResult) -> None:

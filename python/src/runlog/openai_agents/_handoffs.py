@@ -32,7 +32,7 @@ def durable_handoff(
             return handoff.get_transfer_message(agent)
 
         if not invocation.caller.ended:
-            id = next(call.call_id for call in invocation.calls if call.name == handoff.tool_name)
+            id = invocation.id_of_step(next(one.call_id for one in invocation.calls if one.name == handoff.tool_name))
             await invocation.step(
                 f"tool:{escape(id)}",
                 work,

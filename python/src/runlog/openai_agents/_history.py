@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from .._call_ids import provider_id
 from .._conversation import NOT_ANSWERED, readable, source_of
 from .._events import Json
 from ._answer import as_input
@@ -71,7 +72,7 @@ def input_items(
             thoughts, calls = reasoning[message["id"]], message.get("toolCalls") or ()
             exact = items_of(message, thoughts, stored or {})
             items += _plain_items(message, thoughts) if exact is None else as_input(exact)
-            items += [_result_item(call["id"], results.get(call["id"])) for call in calls]
+            items += [_result_item(provider_id(call), results.get(call["id"])) for call in calls]
             last_results = slice(len(items) - len(calls), len(items))
     for item in items:
         if item.get("type") == "reasoning" and not reasoning_ids:
@@ -98,7 +99,13 @@ def _plain_items(message: Json, thoughts: list[Json]) -> Iterator[Json]:
     for call in message.get("toolCalls") or ():
         own = {name: value for name, value in own_metadata(call).items() if reasoning or name != "id"}
         name, arguments = call["function"]["name"], call["function"]["arguments"]
-        yield {**own, "type": "function_call", "call_id": call["id"], "name": name, "arguments": arguments or "{}"}
+        yield {
+            **own,
+            "type": "function_call",
+            "call_id": provider_id(call),
+            "name": name,
+            "arguments": arguments or "{}",
+        }
 
 
 def _result_item(call_id: str, result: Json | None) -> Json:

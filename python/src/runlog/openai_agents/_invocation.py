@@ -8,6 +8,7 @@ from typing import Any
 
 from agents import Agent, RunConfig
 
+from .._call_ids import logged_id
 from .._context import keeper_of
 from .._errors import StepFailed
 from .._events import Json
@@ -58,6 +59,10 @@ class Invocation:
     def has_output_guardrails(self) -> bool:
         """Whether a guardrail can reject the final output of the agent that has the turn."""
         return bool(self.agent.output_guardrails or self.config.output_guardrails)
+
+    def id_of_step(self, call_id: str) -> str:
+        """Returns the id by which the log knows a call. The calls of an inner agent have no events, and so no limit."""
+        return logged_id(call_id) if self.display else call_id
 
     async def step(
         self,

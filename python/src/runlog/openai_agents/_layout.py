@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from .._call_ids import provider_id
 from .._cluster._nodes import Nodes
 from .._cluster._reading import read_events, read_step_records
 from .._events import Json, to_bytes
@@ -151,7 +152,7 @@ def _filled(entries: list[Json], message: Json, reasoning: list[Json], stored: M
                 call = calls.pop(0)
                 data = own_metadata(call).get("provider_data")
                 shown = {"arguments": call["function"]["arguments"]} | ({"provider_data": data} if data else {})
-                yield shown | entry | {"call_id": call["id"]}
+                yield shown | entry | {"call_id": provider_id(call)}
             case _:
                 yield (item := stored[entry["id"]])
                 for part in item["content"] if item["type"] == "message" else ():

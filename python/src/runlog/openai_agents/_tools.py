@@ -63,6 +63,7 @@ class _Call:
 
     def __init__(self, invocation: Invocation, tool: FunctionTool, context: ToolContext[Any], arguments: str) -> None:
         self._invocation, self._tool, self._context, self._arguments = invocation, tool, context, arguments
+        self._id = invocation.id_of_step(context.tool_call_id)
         self._scope = get_agent_tool_state_scope(context)
         self._outputs: list[Any] = []  # has the output if the tool has run on this host
         self._record: Json = {}
@@ -71,12 +72,12 @@ class _Call:
         invocation, context, display = self._invocation, self._context, self._invocation.display
         try:
             value = await invocation.step(
-                f"tool:{escape(context.tool_call_id)}",
+                f"tool:{escape(self._id)}",
                 self._run,
                 label=self._tool.name,
                 context=context.context,
                 repeat=self._tool.name not in invocation.caller.no_repeat,
-                call_id=context.tool_call_id if display else None,
+                call_id=self._id if display else None,
                 timeout=self._timeout(),
                 recall=self._record.update,
             )
@@ -92,10 +93,10 @@ class _Call:
         elif isinstance(value, dict) and HELD in value:
             outcome = value[HELD]
             if "paused" not in outcome:
-                display.hold_result(context.tool_call_id, outcome)
+                display.hold_result(self._id, outcome)
         else:
             outcome = {**self._record, "output": value}
-            display.has_result(context.tool_call_id)
+            display.has_result(self._id)
         return self._outputs[0] if self._outputs else await self._recalled(outcome)
 
     def _timeout(self) -> float | None:
@@ -105,7 +106,7 @@ class _Call:
     async def _run(self, attempt: Attempt) -> Any:
         tool, context = self._tool, self._context
         if display := self._invocation.display:
-            display.attempts[context.tool_call_id] = attempt
+            display.attempts[self._id] = attempt
         shared, context.usage = context.usage, copy.deepcopy(context.usage)  # parallel tools add to it, too
         known = len(shared.request_usage_entries)
         if waiting := self._paused_agent():

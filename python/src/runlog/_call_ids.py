@@ -1,0 +1,28 @@
+"""Ids of tool calls that are too long for an event. LiteLLM puts the thought signature of Gemini into an id.
+
+The framework and the provider keep such an id. Events, questions and the names of steps have a short one.
+"""
+
+import hashlib
+
+from ._events import Json
+
+_MAX_BYTES = 1024 - len("-result")  # the id of a result's message has this suffix
+_ORIGINAL = "runlog.callId"
+
+
+def logged_id(call_id: str) -> str:
+    """Returns the id that a call has in the log. Such an id stays as it is."""
+    encoded = call_id.encode(errors="surrogatepass")
+    return call_id if len(encoded) <= _MAX_BYTES else f"call_{hashlib.sha256(encoded).hexdigest()[:32]}"
+
+
+def id_metadata(call_id: str) -> Json:
+    """Returns the metadata in which a call keeps a long id."""
+    return {} if logged_id(call_id) == call_id else {_ORIGINAL: call_id}
+
+
+def provider_id(call: Json) -> str:
+    """Returns the id that a model gets for a call of a transcript. The suffix of an id that was used before stays."""
+    id, original = str(call["id"]), (call.get("metadata") or {}).get(_ORIGINAL)
+    return id.replace(logged_id(original), original) if isinstance(original, str) else id
