@@ -88,7 +88,9 @@ export class World {
    * @param {(run: import("@runlog/client").RecordContext, witness: Witness) => Promise<unknown>} agent
    */
   async host(runId, agent) {
-    for (const since = performance.now(); ; this.deaths++) {
+    for (const since = performance.now(), before = this.deaths; ; this.deaths++) {
+      // A new host tries a failed model call again, as a new step. If that always fails, there is always a new point to die at.
+      assert.ok(this.deaths - before < 60, `no host survives. The last one died at ${[...this.#deadly].at(-1)}`);
       const host = new Host((point) => this.#diesAt(`${runId} ${point.step}`, point.kind), since);
       const log = runlog(this.#url, { leaseMs: 600_000, takeoverMs: 600_000, maxTakeovers: Infinity });
       const { done } = await log.record((run) => (host.take(run, log.holder), agent(run, this.witness(host.signal))), { runId });

@@ -144,7 +144,7 @@ describe("tools", () => {
 
   it("do not start if the log refuses the answer of the model", async () => {
     let calls = 0;
-    const { status, error } = await invoked("refused", { model: inTurn([call("pay", {}, { toolCallId: "c".repeat(2000) })]), tools: { pay: toolOf(() => calls++) } });
+    const { status, error } = await invoked("refused", { model: inTurn([call("pay", {}, { toolCallId: "half \ud83d" })]), tools: { pay: toolOf(() => calls++) } });
     assert.deepEqual([status, error.code, calls], ["failed", "invalid_event", 0]);
   });
 

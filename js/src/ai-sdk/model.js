@@ -1,5 +1,5 @@
 import { markOf } from "../attachments.js";
-import { numberedCalls } from "../call-ids.js";
+import { numberedCalls, shortIdOf } from "../call-ids.js";
 import { unlessAborted } from "../pause.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
 import { Answer, recall } from "./answer.js";
@@ -109,7 +109,7 @@ class ModelCall {
           if (finish) attempt.usage = [usageOf(this.#model, finish.usage)];
           throw error;
         }
-        const part = answer.add(next.value);
+        const part = answer.add(type.startsWith("tool-") ? await withShortId(next.value) : next.value);
         if (this.#withheld.length > 0 || part.type === "tool-call" || part.type === "finish") this.#withheld.push(part);
         else this.#pass(part);
       }
@@ -142,10 +142,25 @@ class ModelCall {
   }
 }
 
+/**
+ * withShortId replaces a long id in a part of an answer. The SDK and the page carry the metadata of a call into later prompts.
+ * @param {any} part
+ */
+async function withShortId(part) {
+  const member = "toolCallId" in part ? "toolCallId" : "id", callId = part[member], short = await shortIdOf(callId);
+  if (!short) return part;
+  return { ...part, [member]: short, ...(part.type === "tool-call" && { providerMetadata: { ...part.providerMetadata, runlog: { callId } } }) };
+}
+
 /** @param {any[]} prompt */
 function withNumberedCalls(prompt) {
   const { ofCall, ofResult } = numberedCalls();
-  const numbered = (/** @type {any} */ part) => (part.toolCallId ? { ...part, toolCallId: (part.type === "tool-call" ? ofCall : ofResult)(part.toolCallId) } : part);
+  const numbered = (/** @type {any} */ part) => {
+    if (!part.toolCallId) return part;
+    const { runlog, ...others } = part.providerOptions ?? {};
+    const toolCallId = part.type === "tool-call" ? ofCall(part.toolCallId, runlog?.callId) : ofResult(part.toolCallId);
+    return { ...part, toolCallId, ...(runlog && { providerOptions: Object.keys(others).length > 0 ? others : undefined }) };
+  };
   return prompt.map((message) => (Array.isArray(message.content) ? { ...message, content: message.content.map(numbered) } : message));
 }
 

@@ -37,12 +37,12 @@ export function durableTool(loop, name, tool, repeat) {
  */
 export function durableRepair(loop, repair) {
   return (/** @type {any} */ failure) => {
-    const { toolCallId } = failure.toolCall;
+    const { toolCallId, providerMetadata } = failure.toolCall, runlog = providerMetadata?.runlog; // it has a long id
     return loop.steps.step(`repair:${toolCallId}`, async (attempt) => {
       const call = await repair(failure);
       if (!call) return null;
       attempt.emit(...loop.changeOf({ ...call, toolCallId }));
-      return { ...call, toolCallId };
+      return { ...call, toolCallId, ...(runlog && { providerMetadata: { ...call.providerMetadata, runlog } }) };
     }, { endsWith: loop.steps.signal }).catch(asRecorded);
   };
 }

@@ -1,5 +1,4 @@
 import { markOf } from "../attachments.js";
-import { numberedCalls } from "../call-ids.js";
 import { digest } from "../digest.js";
 import { unlessAborted } from "../pause.js";
 import { iterate } from "../source.js";
@@ -7,6 +6,7 @@ import { StepFailed } from "../steps/errors.js";
 import { callEvents } from "../steps/events.js";
 import { longText, withTexts } from "../steps/shared-texts.js";
 import { countsOf } from "../usage.js";
+import { callNamer, withNumberedCalls } from "./call-ids.js";
 import { Layout } from "./layout.js";
 
 /**
@@ -118,15 +118,11 @@ export class ModelCalls {
     const chunks = [];
     /** @type {{ error: unknown, chunk?: any } | undefined} */
     let failure;
-    const suffix = (await digest(attempt.id)).slice(0, 8); // providers limit the length and the characters of an id
-    let unnamed = 0; // the calls without an id
+    const named = callNamer(this.decided, options.messages, (await digest(attempt.id)).slice(0, 8)); // providers limit the length and the characters of an id
     try {
       if (this.#steps.storesInstructions) await attempt.storeInstructions(options);
       for await (const sent of untilAborted(adapter.chatStream({ ...options, messages: withNumberedCalls(options.messages) }), attempt.step.signal)) {
-        let chunk = this.decided.has(sent.toolCallId) ? { ...sent, toolCallId: `${sent.toolCallId}-${suffix}` } : sent;
-        if (/^TOOL_CALL_(START|ARGS|END)$/.test(sent.type) && !sent.toolCallId) {
-          chunk = { ...sent, toolCallId: `call-${suffix}-${sent.type === "TOOL_CALL_START" ? ++unnamed : unnamed}` };
-        }
+        const chunk = await named(sent);
         if (isEnd(chunk) && chunk.usage) attempt.usage = usageOf(adapter, chunk);
         if (chunk.type === "RUN_ERROR") {
           failure = { error: errorOf(chunk), chunk };
@@ -205,18 +201,6 @@ function keep(chunks, sent) {
   const { lengths = [last.delta.length] } = last;
   lengths.push(chunk.delta.length);
   chunks[chunks.length - 1] = { ...chunk, delta: last.delta + chunk.delta, lengths };
-}
-
-/** @param {any[]} messages */
-function withNumberedCalls(messages) {
-  const { ofCall, ofResult } = numberedCalls();
-  return messages.map((message) => {
-    if (!message.toolCalls) return message.toolCallId ? { ...message, toolCallId: ofResult(message.toolCallId) } : message;
-    const toolCalls = message.toolCalls.map((/** @type {any} */ call) => ({ ...call, id: ofCall(call.id) }));
-    const ids = new Map(message.toolCalls.map((/** @type {any} */ { id }, /** @type {number} */ i) => [id, toolCalls[i].id]));
-    const blockOrder = message.blockOrder?.map((/** @type {any} */ block) => (ids.has(block?.id) ? { ...block, id: ids.get(block.id) } : block));
-    return { ...message, toolCalls, ...(blockOrder && { blockOrder }) };
-  });
 }
 
 /**
