@@ -1,28 +1,13 @@
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import { Output, ToolLoopAgent, generateText, jsonSchema, smoothStream, stepCountIs, streamText, tool, toolSearch } from "ai";
-import { runlog } from "@runlog/client";
 import { invoke, toModelMessages, toUIMessages } from "@runlog/client/ai-sdk";
-import { eventsOf, killHosts, recordsOf, startHost } from "../../js/tests/hosts.js";
-import { startCluster, until } from "../../js/tests/stage.js";
+import { eventsOf, recordsOf, startHost } from "../../js/tests/hosts.js";
+import { until } from "../../js/tests/stage.js";
 import { call, finish, inTurn, overloaded, scripted, text, unique } from "./scripted-model.js";
+import { cluster, log } from "./shared-cluster.js";
 
 /** @typedef {import("@runlog/client").RecordContext} Run */
-
-/** @type {Awaited<ReturnType<typeof startCluster>>} */
-let cluster;
-/** @type {import("@runlog/client").Runlog} */
-let log;
-const alive = setInterval(() => {}, 1000);
-before(async () => {
-  cluster = await startCluster();
-  log = runlog(cluster.urls);
-});
-after(async () => {
-  clearInterval(alive);
-  await killHosts();
-  await cluster.stop();
-});
 
 const question = () => ({ messages: [{ id: unique("q"), role: "user", content: "Go on." }] });
 const inputSchema = /** @type {import("ai").Schema<any>} */ (jsonSchema({ type: "object" }));

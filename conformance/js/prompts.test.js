@@ -1,27 +1,15 @@
 // Each prompt of an adapter begins with the one before, and half an answer never gets into one.
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import { chat } from "@tanstack/ai";
 import { APICallError, jsonSchema, stepCountIs, streamText, tool } from "ai";
-import { runlog } from "@runlog/client";
 import * as aiSdk from "@runlog/client/ai-sdk";
 import * as tanstack from "@runlog/client/tanstack";
-import { startCluster } from "../../js/tests/stage.js";
 import { assertEachBeginsWithTheLast } from "./comparison.js";
 import { call, finish, inTurn, text, unique } from "./scripted-model.js";
+import { cluster, log } from "./shared-cluster.js";
 import { toolOf } from "./tanstack-agent.js";
 import { say } from "./tanstack-features.js";
-
-/** @type {Awaited<ReturnType<typeof startCluster>>} */
-let cluster;
-/** @type {import("@runlog/client").Runlog} */
-let log;
-const alive = setInterval(() => {}, 1000);
-before(async () => {
-  cluster = await startCluster();
-  log = runlog(cluster.urls);
-});
-after(() => (clearInterval(alive), cluster.stop()));
 
 const large = "S".repeat(1_200_000);
 
