@@ -1,30 +1,18 @@
 // After a provider has rejected an attachment, the thread goes on, and keeps its good ones. python/tests/attachments.py describes the cases.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { after, before, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import { chat } from "@tanstack/ai";
 import { APICallError, DownloadError, jsonSchema, stepCountIs, streamText, tool } from "ai";
-import { runlog } from "@runlog/client";
 import * as aiSdk from "@runlog/client/ai-sdk";
 import { createDurableFetch, historyFor } from "@runlog/client/models";
 import * as tanstack from "@runlog/client/tanstack";
-import { startCluster } from "../../js/tests/stage.js";
 import { call, inTurn, text, unique } from "./scripted-model.js";
+import { cluster, log } from "./shared-cluster.js";
 import { say } from "./tanstack-features.js";
 
 /** @type {Record<string, Array<{ send: string, prompt: string, error?: string, fallback?: string }>>} */
 const cases = JSON.parse(readFileSync(new URL("../models/attachments.json", import.meta.url), "utf8"));
-
-/** @type {Awaited<ReturnType<typeof startCluster>>} */
-let cluster;
-/** @type {import("@runlog/client").Runlog} */
-let log;
-const alive = setInterval(() => {}, 1000);
-before(async () => {
-  cluster = await startCluster();
-  log = runlog(cluster.urls);
-});
-after(() => (clearInterval(alive), cluster.stop()));
 
 /** @param {string} images @returns {any[]} */
 const questionOf = (images) => [{
@@ -44,7 +32,7 @@ class Thread {
   refusalOf(prompt) {
     const json = JSON.stringify(prompt, (_, value) => (value instanceof Uint8Array ? Buffer.from(value).toString("base64") : value));
     this.prompts.push((json.match(/GOOD|BAAD|left out/g) ?? []).join(" ").replaceAll("left out", "note"));
-    const error = this.error ?? (json.includes("BAAD") ? "400 not an image" : undefined);
+    const error = json.includes("LOGO") ? undefined : this.error ?? (json.includes("BAAD") ? "400 not an image" : undefined);
     return error ? { status: parseInt(error), message: error.slice(4) } : undefined;
   }
 
@@ -132,6 +120,40 @@ it("attachments that the AI SDK downloads are told apart, and a link may expire"
   await thread.turn("GOOD", agent);
   assert.equal(await thread.turn("", agent), "note note GOOD");
 });
+
+for (const way of ["the AI SDK", "TanStack AI"]) {
+  for (const [change, changed] of Object.entries(/** @type {Record<string, (messages: any[]) => any[]>} */ ({
+    "adds a message": (messages) => [...messages, ...questionOf("GOOD").map((one) => ({ ...one, content: [{ type: "text", text: "Ours" }, ...one.content] }))],
+    "adds texts": (messages) => messages.map((one) => (Array.isArray(one.content) ? { ...one, content: [{ type: "text", text: "A file" }, ...one.content] } : one)),
+  }))) {
+    it(`a host of ${way} converts the files anew for each prompt, and ${change}`, async () => {
+      const thread = new Thread();
+      let version = 1000;
+      const agent = async (/** @type {any} */ run) =>
+        ways[way](thread, run, JSON.parse(JSON.stringify(changed((await run.history()).messages)).replace(/GOOD|BAAD/g, (data) => data + version++)));
+      for (const images of ["GOOD", "BAAD"]) await thread.turn(images, agent);
+      for (const images of ["GOOD", ""]) assert.match(await thread.turn(images, agent), /^GOOD note( GOOD)+$/);
+    });
+  }
+}
+
+it("an image of the host does not stand for a rejected one, and the host warns once", async (t) => {
+  const thread = new Thread(), warn = t.mock.method(console, "warn", () => {});
+  await thread.turn("BAAD", (run) => withAiSdk(thread, run));
+  for (let n = 0; n < 2; n++) assert.equal(await thread.turn("", (run) => ways["the AI SDK"](thread, run, questionOf("GOOD"))), "GOOD");
+  assert.equal(warn.mock.calls.filter(({ arguments: [line] }) => /leaves out/.test(line)).length, 1);
+});
+
+for (const error of ["400 Error while downloading LINK.", "403 You do not have permission to access the File 0123456789 or it may not exist."]) {
+  it(`only the expired link goes if the agent catches ${error}`, async () => {
+    const thread = new Thread(), link = `${cluster.urls[0]}/GOOD/files/0123456789`;
+    const agent = (/** @type {any} */ run) => ways.durableFetch(thread, run).catch(() => run.step("sorry", (/** @type {any} */ step) => void step.text("Sorry")));
+    await thread.turn(`${link} ${link.slice(0, -1)}`, agent);
+    thread.error = error.replace("LINK", link);
+    await thread.turn("GOOD", agent);
+    assert.equal(await thread.turn("", agent), "note GOOD GOOD");
+  });
+}
 
 it("a record names few attachments, and the others count, too", async () => {
   const thread = new Thread(), agent = (/** @type {any} */ run) => withAiSdk(thread, run);

@@ -1,5 +1,6 @@
 // Where model calls and tools meet the other features of steps.
 import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
 import { spawn } from "node:child_process";
 import process from "node:process";
 import { describe, it } from "node:test";
@@ -366,6 +367,15 @@ describe("the history has a note for an attachment that the provider has rejecte
       }
       const found = requests.map(({ body }) => JSON.stringify(body).match(/GOOD|BAD(?=.BA)|left out/g).join());
       assert.deepEqual(found, ["GOOD", "GOOD,BAD", "GOOD,BAD", "GOOD,left out", "GOOD,left out"]);
+    });
+
+    it(`in the form ${api}, for a text file`, async () => {
+      const file = (text) => ({ type: "document", source: { type: "data", mimeType: "text/csv", value: Buffer.from(text).toString("base64url") } });
+      const { url, requests } = mock.script({ faults: [null, { status: 400, body: { error: { message: "prompt is too long" } } }] });
+      for (const [n, content] of [[file("GOOD")], [file("\ufeffBAD ü???\n"), { type: "text", text: "Read" }], "Then without it."].entries()) {
+        await play(async (run) => void (await send({ url, fetch: durableFetch }, await historyFor(run, api))), { threadId: `text-${api}`, input: { messages: [{ id: `q${n}`, role: "user", content }] } });
+      }
+      assert.deepEqual(requests.map(({ body }) => JSON.stringify(body).match(/GOOD|BAD|left out|Read/g).join()), ["GOOD", "GOOD,BAD,Read", "GOOD,left out,Read"]);
     });
   }
 

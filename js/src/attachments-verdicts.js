@@ -1,23 +1,23 @@
-// Which attachments a provider has rejected.
+// Which attachments a provider has rejected. See _verdicts.py.
 
 /**
  * @typedef {Record<string, any>} Json
  * @typedef {ReturnType<typeof callOf> & { isOther?: boolean }} Call
- * @typedef {{ at: number, part: Json, name: string, runsLeft: number, failures: number, isAnswered?: boolean, isAccepted?: boolean,
- *   isLastTry?: boolean, rejection?: { reason: string, turn: number, isUnsure: boolean } }} File
+ * @typedef {{ at: number, part: Json, name: string, failures: number, isAnswered?: boolean, isAccepted?: boolean, isLastTry?: boolean,
+ *   rejection?: { reason: string, turn: number, isFinal: boolean, answers: number } }} File
  */
 
 /** A record names only the last attachments of its prompt. */
 export const mostNames = 32;
 
-/** The runs that may tell nothing about an attachment. */
-const mostIdleRuns = 10;
+const mostUnlikelyFailures = 3, answersBeforeLastTry = 2;
 
 /** What an error blames. The first match counts. @type {Array<[string, RegExp]>} */
 const blamed = [
-  ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|model_not_found/i],
-  ["attachment", /(?<![\w/-])(invalid_|input_)?(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal)(s|ing|_?(url|data|id|type))?(?![\w-])/i],
-  ["prompt", /too (long|large)|context.(length|window)/i],
+  ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|model_not_found|_tokens is/i],
+  ["unknown", /timeout while|timed out/i],
+  ["attachment", /(?<![\w/-])(invalid_|input_)?(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal|provided url)(s|ing|_?(url|data|id|type))?(?![\w-])/i],
+  ["size", /too (long|large)|context.(length|window)|token count|payload size/i],
   ["setting", /key|billing|quota|usage|model|tool|function|schema|parameter|temperature|top_|_tokens|thinking|location/i],
 ];
 
@@ -25,9 +25,9 @@ const blamed = [
 export function callOf(record) {
   const { name, message, members, status = members?.statusCode } = record.cause ?? {}, text = String(message).slice(0, 2000);
   const isDownload = name === "AI_DownloadError", mark = isDownload ? {} : [record.value ?? record].flat()[0];
-  let blames = blamed.find(([, words]) => words.test(text))?.[0] ?? "prompt";
+  let blames = blamed.find(([, words]) => words.test(text))?.[0] ?? (status === 413 ? "size" : "unknown");
   if (isDownload) blames = [400, 401, 403, 404, 410].includes(status) || /not allowed|exceed/.test(text) ? "attachment" : "setting";
-  else if (!(status ? [400, 413, 415, 422].includes(status) || (status === 404 && blames === "attachment") : /unsupported|not support|only .{1,80} supported/i.test(text))) blames = "";
+  else if (!(status ? [400, 413, 415, 422].includes(status) || ([403, 404].includes(status) && blames === "attachment") : /unsupported|not support|only .{1,80} supported/i.test(text))) blames = "";
   const names = /** @type {string[] | undefined} */ (mark?.textOnly ? [] : Array.isArray(mark?.attachments) ? mark.attachments : undefined);
   return { names, blames, text, reason: text.replace(/\b\w*\d\w*/g, ""), isAnswered: record.error === undefined && !record.interrupted };
 }
@@ -36,73 +36,66 @@ export class Verdicts {
   /** @type {File[]} */
   files = [];
   #messages;
-  /** The reasons for which prompts without new attachments fail. @type {Set<string>} */
-  #unrelated = new Set();
+  /** Why prompts without attachments fail. @type {string[]} */
+  #unrelated = [];
 
   /** @param {Json[]} messages */
   constructor(messages) {
     this.#messages = messages;
   }
 
-  /** @param {number} at @param {Json} part @param {string} name */
-  add(at, part, name) {
-    this.files.push({ at, part, name, runsLeft: mostIdleRuns, failures: 0 });
-  }
-
-  /** isOpen reports whether an attachment before the next reply has no verdict yet. @param {number} said */
-  isOpen(said) {
-    return this.files.some(({ at, runsLeft }) => runsLeft > 0 && !this.#hasReply(said, at));
-  }
-
   /** @param {Call[]} calls of the next run @param {number} end the place of its last message */
   judge(calls, end) {
     const turn = this.#messages.findLastIndex(({ role }, at) => at <= end && role === "user"), files = this.files.filter(({ at }) => at <= end);
     const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn), has = matcherOf(calls, sent);
-    /** @type {Map<File, Call>} */
-    const failed = new Map();
+    /** @type {Array<[File, Call]>} */
+    const failed = [];
     for (const file of sent) {
-      const hasReply = this.#hasReply(file.at, end), own = calls.filter((call) => (call.isAnswered || call.blames) && has(call, file) && !(call.isOther && hasReply));
-      const call = own.slice(hasReply ? -1 : 0).findLast(({ blames }) => blames);
-      file.isAnswered ||= own.some(({ isAnswered }) => isAnswered);
-      if (call && (!file.isAccepted || call.blames === "attachment")) failed.set(file, call);
-      else if (own.at(-1)?.isAnswered) Object.assign(file, { isAccepted: true, rejection: undefined, runsLeft: 0, failures: 0 });
+      const hasReply = this.#hasReply(file.at, end), own = calls.filter((call) => has(call, file) && !(call.isOther && hasReply));
+      const refusal = own.slice(hasReply ? -1 : 0).findLast(({ blames }) => blames), isAnswered = own.some((call) => call.isAnswered);
+      file.isAnswered ||= isAnswered;
+      if (refusal && !(isAnswered && file.isAccepted && refusal.blames !== "attachment")) failed.push([file, refusal]);
+      else if (isAnswered) Object.assign(file, { isAccepted: true, isLastTry: false, rejection: undefined, failures: 0 });
     }
-    for (const [file, { blames, reason, text }] of this.#suspects([...failed])) {
-      const isUnsure = !file.isLastTry && (blames === "setting" || this.#unrelated.has(reason));
-      const allowed = isUnsure ? 3 : file.isAnswered && this.#hasReply(file.at, end) && !text.includes(urlOf(file)) ? 1 : 0;
-      file.runsLeft = mostIdleRuns;
-      if (++file.failures > allowed) file.rejection = { reason, turn, isUnsure };
-    }
-    this.#review(calls, files, turn, (call) => sent.some((file) => has(call, file) && (file.failures > 0 || !file.isAnswered)));
+    const suspects = this.#suspects(failed);
+    this.#review(calls, files.filter((file) => !sent.includes(file)), suspects);
+    for (const [file, call] of suspects) this.#blame(file, call, turn, Boolean(file.isAnswered) && this.#hasReply(file.at, end));
   }
 
   /** @param {Array<[File, Call]>} failed */
   #suspects(failed) {
     /** @type {Array<(entry: [File, Call]) => unknown>} */
     const signs = [
-      ([file, { text }]) => text.includes(urlOf(file)),
+      ([file, call]) => isQuoted(file, call),
+      ([file, { text }]) => linkOf(file) && /download|fetch|expired|not (exist|found)/i.test(text),
       ([file]) => !file.isAccepted,
       ([file]) => !file.isAnswered,
-      ([file]) => file.isAccepted && file.part.source?.type !== "data", // a link can have expired
       ([{ at, part }, { text }]) => this.#messages[at].content[/content[.[](\d+)/.exec(text)?.[1] ?? -1] === part,
     ];
     return signs.reduce((left, sign) => (left.some(sign) ? left.filter(sign) : left), failed);
   }
 
-  /**
-   * review gives an attachment back if a prompt without it fails in the same way.
-   * @param {Call[]} calls @param {File[]} files @param {number} turn @param {(call: Call) => boolean} hasSuspect
-   */
-  #review(calls, files, turn, hasSuspect) {
-    const hasAnswer = calls.some(({ isAnswered }) => isAnswered), works = calls.every(({ isAnswered }) => isAnswered);
-    const reasons = calls.filter((call) => call.blames && !hasSuspect(call) && (!hasAnswer || call === calls[0] || !this.#hasReply(turn, turn + 1))).map(({ reason }) => reason);
-    this.#unrelated = new Set([...(works ? [] : this.#unrelated), ...reasons]);
-    for (const file of files.filter(({ runsLeft }) => runsLeft > 0)) {
+  /** @param {File} file @param {Call} call @param {number} turn @param {boolean} hasWorked */
+  #blame(file, call, turn, hasWorked) {
+    const { blames, reason } = call, isUnrelated = this.#unrelated.includes(reason);
+    const isSure = !isUnrelated && (blames === "attachment" || (blames === "size" && !hasWorked));
+    const isUnlikely = !isSure && (isUnrelated || blames === "setting" || file.isAccepted);
+    const allowed = isUnlikely ? mostUnlikelyFailures : hasWorked && !isQuoted(file, call) ? 1 : 0;
+    if (++file.failures > allowed) file.rejection = { reason, turn, isFinal: file.isLastTry || isSure, answers: 0 };
+  }
+
+  /** @param {Call[]} calls @param {File[]} leftOut @param {Array<[File, Call]>} suspects */
+  #review(calls, leftOut, suspects) {
+    const hasAnswer = calls.some(({ isAnswered }) => isAnswered), reasons = calls.filter(({ blames }) => blames).map(({ reason }) => reason);
+    if (calls.length > 0 && suspects.length === 0) this.#unrelated = hasAnswer ? [] : reasons;
+    for (const file of leftOut) {
       const { rejection } = file;
-      if (rejection && reasons.includes(rejection.reason)) Object.assign(file, { rejection: undefined, failures: 0, isLastTry: false });
-      else if (rejection?.isUnsure && rejection.turn < turn && hasAnswer) Object.assign(file, { rejection: undefined, isLastTry: true });
-      else if (rejection && works && hasAnswer) file.runsLeft = 0;
-      else if (works || hasAnswer) file.runsLeft--;
+      if (rejection && !reasons.includes(rejection.reason)) {
+        if (hasAnswer && ++rejection.answers === answersBeforeLastTry && !rejection.isFinal) Object.assign(file, { rejection: undefined, isLastTry: true });
+      } else if (rejection?.answers === 0) {
+        if (this.#unrelated.length > 0 && suspects.length === 0) Object.assign(file, { rejection: undefined, isLastTry: false, failures: 0 });
+        else if (suspects.every(([file, call]) => file.isAnswered && !isQuoted(file, call))) rejection.isFinal = false;
+      }
     }
   }
 
@@ -114,10 +107,13 @@ export class Verdicts {
 }
 
 /** @param {File} file */
-const urlOf = ({ part: { source } }) => (source?.type !== "data" && source?.value) || "\0";
+const linkOf = ({ part: { source } }) => String((source?.type !== "data" && source?.value) || "").replace(/^.*\bfiles\/(?=\w{10})/, "");
+
+/** @param {File} file @param {Call} call */
+const isQuoted = (file, { text }) => linkOf(file) && text.split(linkOf(file)).slice(1).some((rest) => !/^\w/.test(rest));
 
 /**
- * matcherOf tells whether a call had an attachment. A library can download or convert one, so unknown names stand for the last missing ones.
+ * matcherOf tells whether a call had an attachment. Unknown names stand for the last missing ones.
  * @param {Call[]} calls @param {File[]} files
  */
 function matcherOf(calls, files) {

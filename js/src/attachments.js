@@ -1,18 +1,31 @@
-// A provider can reject an attachment. The conversation keeps it, and the runs after it must not fail, too.
+// Notes for rejected attachments. See _attachments.py.
 import { digest } from "./digest.js";
 import { EarlierRecords, writerOf } from "./earlier-records.js";
 import { Verdicts, callOf, mostNames } from "./attachments-verdicts.js";
 
 /** @typedef {Record<string, any>} Json */
 
-/** What the model gets in the place of an attachment. */
 export const leftOut = { type: "text", text: "[left out: an attachment that could not be read]" };
 
 const contentMembers = "source image_url image file input_audio inlineData inline_data fileData file_data value data base64 url file_url fileUri file_uri file_id reference".split(" ");
 
-/** attachmentsOf returns those of a user's message. @param {Json} message @returns {Json[]} */
-export const attachmentsOf = ({ role = "user", parts, content = parts }) =>
-  (role === "user" && Array.isArray(content) ? content.filter((part) => (part?.type ? !/text$|^tool_/.test(part.type) : contentOf(part))) : []);
+/** The export has a text file as this line and its text. */
+const textFileHead = /^\[\w+ (text\/|application\/json).{0,999}\]\n(?!\[left out)/gm;
+
+/** @param {Json} message @returns {any[]} */
+const partsOf = ({ role = "user", parts, content = parts }) => (role === "user" ? [content ?? []].flat() : []);
+
+/** @param {any} part */
+const isAttachment = (part) => (part?.type ? !/text$|^tool_/.test(part.type) : typeof part === "object" && contentOf(part));
+
+/** @param {any} part @returns {string} */
+const textOf = (part) => [part, part?.text, part?.type === "text" && part.content].find((text) => typeof text === "string") ?? "";
+
+/** @param {Json} message */
+export const filesOf = (message) => partsOf(message).flatMap((part) => (isAttachment(part) ? [part] : textOf(part).match(textFileHead) ?? []));
+
+/** @param {Json} message @returns {Json[]} */
+export const attachmentsOf = (message) => partsOf(message).filter(isAttachment);
 
 /** @param {any} part @returns {string | undefined} */
 function contentOf(part) {
@@ -39,74 +52,114 @@ const nameOf = async (part) => (await digest(sampleOf(part))).slice(0, 8);
 
 /** markOf names the attachments of a prompt for its record. @param {unknown} prompt */
 export async function markOf(prompt) {
-  const parts = [prompt].flat().flatMap((message) => attachmentsOf(message ?? {})).slice(-mostNames);
+  const parts = [prompt].flat().flatMap((message) => filesOf(message ?? {})).slice(-mostNames);
   return parts.length > 0 ? { attachments: await Promise.all(parts.map(nameOf)) } : { textOnly: true };
 }
 
 /**
- * readRejected returns the earlier messages with attachments that a provider has rejected. `parts` has these attachments.
+ * readRejected returns the attachments of earlier messages that a provider has rejected.
  * @param {import("./nodes.js").Nodes} nodes
  * @param {import("./hold.js").Hold} hold
  * @param {Json[]} messages up to the question of the run
  */
 export async function readRejected(nodes, hold, messages) {
   const newest = messages.findLastIndex(({ role }) => role === "user"), verdicts = new Verdicts(messages);
-  for (let at = 0; at < newest; at++) for (const part of attachmentsOf(messages[at])) verdicts.add(at, part, await nameOf(part));
-  if (verdicts.files.length > 0) await follow(nodes, hold, messages, newest, verdicts);
+  for (let at = 0; at < newest; at++) for (const part of attachmentsOf(messages[at])) verdicts.files.push({ at, part, name: await nameOf(part), failures: 0 });
+  if (verdicts.files.length > 0) await follow(new EarlierRecords(nodes, hold), messages, newest, verdicts);
   const rejected = verdicts.files.filter(({ rejection }) => rejection);
-  return Object.assign(new Set(rejected.map(({ at }) => messages[at])), { parts: new Set(rejected.map(({ part }) => part)) });
+  if (rejected.some(({ rejection }) => rejection?.answers === 0)) console.warn(`runlog: run ${hold.runId} leaves out attachments, because a provider has rejected a prompt with them`);
+  return new Set(rejected.map(({ part }) => part));
 }
 
 /**
- * follow reads the earlier runs that can change a verdict.
- * @param {import("./nodes.js").Nodes} nodes
- * @param {import("./hold.js").Hold} hold
+ * follow reads the earlier runs, back to one that got answers with all attachments.
+ * @param {EarlierRecords} earlier
  * @param {Json[]} messages
  * @param {number} newest
  * @param {Verdicts} verdicts
  */
-async function follow(nodes, hold, messages, newest, verdicts) {
-  const earlier = new EarlierRecords(nodes, hold), runIds = await earlier.runIds(), all = new Set(runIds);
+async function follow(earlier, messages, newest, verdicts) {
+  const runIds = await earlier.runIds(), all = new Set(runIds), runs = [];
   const spoken = new Map(messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]));
-  const first = runIds.findLastIndex((/** @type {string} */ runId) => (spoken.get(runId) ?? newest) < verdicts.files[0].at);
-  const unanswered = messages.findLastIndex(({ role }, at) => role === "user" && messages[at + 1]?.role === "user");
-  let end = -1;
-  for (const runId of runIds.slice(Math.max(first, 0))) {
-    if (end > unanswered && !verdicts.isOpen(newest)) break;
-    const said = spoken.get(runId);
-    if (said !== undefined && !verdicts.isOpen(said)) continue;
-    const outcome = await earlier.once(`outcome ${runId}`, () => outcomeOf(earlier, runId));
-    end = Math.max(said ?? -1, messages.findLastIndex(({ id }) => id === outcome.lastId));
-    if (end >= newest) break;
-    if (end >= 0) verdicts.judge(outcome.calls, end);
+  for (const runId of runIds.reverse()) {
+    const calls = await earlier.once(`calls ${runId}`, () => callsOf(earlier, runId)), works = calls.every(({ isAnswered }) => isAnswered);
+    let end = spoken.get(runId) ?? -1;
+    if (end < 0 || !works) {
+      const lastId = await earlier.once(`last ${runId}`, async () => (await earlier.read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id);
+      end = Math.max(end, messages.findLastIndex(({ id }) => id === lastId));
+    }
+    if (end < 0 || end >= newest) continue;
+    runs.unshift({ calls, end });
+    const names = verdicts.files.filter(({ at }) => at <= end).map(({ name }) => name).join();
+    if (!names || (works && calls.some((call) => call.names?.join() === names))) break;
   }
+  for (const { calls, end } of runs) verdicts.judge(calls, end);
 }
 
 /** @param {EarlierRecords} earlier @param {string} runId */
-async function outcomeOf(earlier, runId) {
+async function callsOf(earlier, runId) {
   const calls = [], others = [];
   for await (const record of earlier.of(runId)) {
     if (/(^|\/)model[#:][^/]*$/.test(record.step)) calls.push(callOf(record));
     else if (record.failure ?? record.cause) others.push({ ...callOf({ error: "", cause: record.failure ?? record.cause }), isOther: true });
   }
   if (calls.every(({ isAnswered }) => isAnswered)) calls.push(...others.filter(({ blames }) => blames === "attachment"));
-  return { calls, lastId: (await earlier.read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id };
+  return calls.filter(({ isAnswered, blames }) => isAnswered || blames);
 }
 
 /**
  * withNotes returns a prompt with notes in the place of rejected attachments.
  * @param {any[]} prompt
  * @param {Json[]} messages the conversation
- * @param {{ parts: Set<Json> }} rejected
+ * @param {Set<Json>} rejected
  */
-export function withNotes(prompt, messages, { parts }) {
-  if (parts.size === 0) return prompt;
+export function withNotes(prompt, messages, rejected, isExport = false) {
+  if (rejected.size === 0) return prompt;
   const known = messages.flatMap(attachmentsOf), samples = known.map(sampleOf);
-  const unwanted = prompt.flatMap(attachmentsOf).reverse().filter((part) => {
+  /** @type {Map<Json, Json | undefined>} */
+  const originals = new Map();
+  for (const part of prompt.flatMap(attachmentsOf).reverse()) {
     const at = samples.lastIndexOf(sampleOf(part));
     samples[at] = "";
-    return parts.has(known[at]);
-  });
-  const noted = (/** @type {Json} */ part) => (unwanted.includes(part) ? { ...leftOut } : part);
-  return prompt.map((message) => (Array.isArray(message.content) ? { ...message, content: message.content.map(noted) } : message));
+    originals.set(part, known[at]);
+  }
+  for (const message of isExport ? [] : messages) {
+    const missing = attachmentsOf(message).filter((part) => samples[known.indexOf(part)]), bad = missing.find((part) => rejected.has(part));
+    const converted = bad ? attachmentsOf(copyOf(message, messages, prompt)).filter((part) => !originals.get(part)) : [];
+    converted.forEach((part, at) => originals.set(part, converted.length === missing.length ? missing[at] : bad));
+  }
+  const texts = isExport ? rejectedTexts(known, rejected) : [];
+  /** @type {(part: any) => unknown} */
+  const noted = (part) => {
+    if (Array.isArray(part)) return part.map(noted);
+    if (typeof part === "string") return texts.reduce((rest, text) => rest.replaceAll(`]\n${text}`, `]\n${leftOut.text}`), part);
+    return rejected.has(originals.get(part) ?? {}) ? { ...leftOut } : part?.text ? { ...part, text: noted(part.text) } : part;
+  };
+  return prompt.map((message) => (message.role === "user" && message.content ? { ...message, content: noted(message.content) } : message));
+}
+
+/** copyOf finds a message in a host's prompt by its text, or else by its place. @param {Json} message @param {...Json[]} lists */
+function copyOf(message, ...lists) {
+  const [known, asked] = lists.map((list) => list.filter(({ role }) => role === "user"));
+  const [alike, copies] = [known, asked].map((list) => list.filter((one) => partsOf(one).map(textOf).join("") === partsOf(message).map(textOf).join("")));
+  const copy = copies.at(alike.indexOf(message) - alike.length) ?? (asked.length === known.length && asked[known.indexOf(message)]);
+  return copy && copy !== asked.at(-1) ? copy : {};
+}
+
+/** @param {Json[]} known @param {Set<Json>} rejected */
+function rejectedTexts(known, rejected) {
+  const [kept, texts] = [false, true].map((verdict) => known.filter((part) => rejected.has(part) === verdict).flatMap(decoded));
+  return texts.filter((text) => text && !kept.some((other) => other.startsWith(text))).sort().reverse();
+}
+
+/** @param {Json} part */
+function decoded({ source }) {
+  try {
+    const [head = "", type] = /^data:([^,]*);base64,/.exec(source.value) ?? [];
+    if (!/^(text\/|application\/json)/i.test(type || source.mimeType)) return [];
+    const bytes = atob(source.value.slice(head.length).replaceAll("-", "+").replaceAll("_", "/").replaceAll("=", ""));
+    return [decodeURIComponent(escape(bytes))];
+  } catch {
+    return [];
+  }
 }

@@ -1,7 +1,8 @@
 """Plays the threads of conformance/models/attachments.json with the client of OpenAI.
 
 In each turn, the user `send`s some images, and the first request must have those of `prompt`. The provider rejects the
-image BAAD. With `error`, it refuses every request. With `fallback`, the agent then asks with only that image.
+image BAAD. With `error`, it refuses every request without the image LOGO. With `fallback`, the agent then asks with
+only that image.
 """
 
 import json
@@ -25,6 +26,11 @@ def with_images(names: str) -> Any:
 
 def url_of(name: str) -> str:
     return f"data:image/png;base64,{name}"
+
+
+def converted(data: str) -> str:
+    """Like an upload, it has another result each time."""
+    return url_of(data + uuid.uuid4().hex)
 
 
 class Thread:
@@ -56,7 +62,7 @@ class Thread:
     def _respond(self, request: httpx.Request) -> httpx.Response:
         body = request.content.decode()
         self.prompts.append(" ".join(re.findall("GOOD|BAAD|left out", body)).replace("left out", "note"))
-        if error := self.turn.get("error", "400 not an image" if "BAAD" in body else ""):
+        if "LOGO" not in body and (error := self.turn.get("error", "400 not an image" if "BAAD" in body else "")):
             members = {"message": error[4:], "type": "invalid_request_error", "param": None, "code": None}
             return httpx.Response(int(error[:3]), json={"error": members})
         call = {"index": 0, "id": "c", "type": "function", "function": {"name": "look", "arguments": "{}"}}

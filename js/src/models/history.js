@@ -1,5 +1,5 @@
 // The conversation for the next request. The cluster exports it for Chat Completions and for Anthropic. The other forms follow from the first.
-import { attachmentsOf, withNotes } from "../attachments.js";
+import { filesOf, withNotes } from "../attachments.js";
 import { checkOptions } from "../option-names.js";
 import { flagOf, wrong } from "../options.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
@@ -56,9 +56,9 @@ export async function historyReader(scope, run, { maxChars = mostChars, thinking
 async function readHistory(run, api, { model, maxChars, withThinking, end }) {
   const steps = run[stepsMember], format = api === "anthropic" ? api : "openai", exported = await steps.exported(format, maxChars);
   if (end) takeResults(exported.messages, (await steps.exported(format, mostChars, end)).messages);
-  if (exported.messages.some((/** @type {Json} */ message) => attachmentsOf(message).length > 0)) {
+  if (exported.messages.some((/** @type {Json} */ message) => filesOf(message).length > 0)) {
     const messages = await conversationOf(run);
-    exported.messages = withNotes(exported.messages, messages, await steps.rejected(messages));
+    exported.messages = withNotes(exported.messages, messages, await steps.rejected(messages), true);
   }
   const history = forms[api](exported), form = promptForms[api];
   if (model) {

@@ -163,7 +163,7 @@ export class Steps {
     return { runId: this.runId, at: tail };
   }
 
-  /** rejected returns the messages whose attachments a provider has rejected in an earlier run. @param {Array<Record<string, any>>} messages */
+  /** rejected returns the attachments that a provider has rejected in an earlier run. @param {Array<Record<string, any>>} messages */
   rejected(messages) {
     return this.keep(() => readRejected(this.#nodes, this.#hold, messages));
   }

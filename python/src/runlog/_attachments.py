@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Sequence
 from typing import Any
 
+from ._cluster._nodes import logger
 from ._conversation import LEFT_OUT
 from ._earlier_records import EarlierRecords, writer_of
 from ._events import Json
@@ -13,6 +14,8 @@ from ._steps._execution import Execution
 from ._verdicts import MAX_NAMES, Call, File, Verdicts, call_of
 
 _MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")
+# The export has a text file as this line and its text.
+_TEXT_FILE_HEAD = re.compile(r"^\[\w+ (?:text/|application/json).{0,999}\]\n(?!\[left out)", re.MULTILINE)
 # The members that lead to the data, the URL or the id of an attachment, in the forms of all libraries.
 _HOLDERS = (
     *("source", "image_url", "image", "file", "input_audio", "inlineData", "inline_data", "fileData", "file_data"),
@@ -25,34 +28,89 @@ class RejectedMessages(set[str]):
 
     def __init__(self, conversation: Sequence[Json] = (), files: Collection[File] = ()) -> None:
         super().__init__(conversation[file.at]["id"] for file in files if file.rejection)
-        rejected = {id(file.part) for file in files if file.rejection}
-        parts = ((one["id"], part) for one in conversation if rejected for part in attachments_of(one))
-        self.attachments = [(message_id, name_of(part), id(part) in rejected) for message_id, part in parts]
-        """For each one of the conversation: the id of its message, its name, and whether it is rejected."""
+        self.conversation, self.files = conversation, files
         self.suspected = [conversation[at] for at in {file.at for file in files if file.was_rejected}]
         """The messages that have had a note in some prompt. Their attachments can have come back since."""
 
-    def with_notes(self, prompt: list[Any], note: Json = LEFT_OUT) -> list[Any]:
-        """Returns a prompt with notes in their place. It finds them by their content, and equal ones by their order."""
-        verdicts: dict[str, list[bool]] = {}
-        for _, name, is_rejected in self.attachments:
-            verdicts.setdefault(name, []).append(is_rejected)
+    def with_notes(self, prompt: list[Any], note: Json = LEFT_OUT, *, is_export: bool = False) -> list[Any]:
+        """Returns a prompt with notes in their place."""
+        if not self:
+            return prompt
+        unwanted, texts = self._find(prompt, is_export=is_export), self._texts() if is_export else []
 
         def noted(part: Any) -> Any:
-            return {**note} if is_attachment(part) and (verdicts.get(name_of(part)) or [False]).pop() else part
+            if isinstance(part, list):
+                return [*map(noted, part)]
+            if isinstance(part, str):
+                for text in texts:
+                    part = part.replace(f"]\n{text}", f"]\n{note['text']}")
+            elif isinstance(part, dict) and "text" in part:
+                return part | {"text": noted(part["text"])}
+            return {**note} if id(part) in unwanted else part
 
-        return [
-            one | {"content": [*map(noted, one["content"][::-1])][::-1]} if self and attachments_of(one) else one
-            for one in reversed(prompt)
-        ][::-1]
+        return [one | {"content": noted(one["content"])} if _parts_of(one) else one for one in prompt]
+
+    def _find(self, prompt: list[Any], *, is_export: bool) -> set[int]:
+        """Returns the `id` of each rejected part. It finds them by their content, and equal ones by their order.
+
+        A host can have resized or uploaded a file. Then it is among the unknown parts of the same message.
+        """
+        missing, originals = [*self.files], dict[int, File]()
+        for part in reversed([part for one in prompt for part in attachments_of(one)]):
+            name = name_of(part)
+            if file := next((one for one in reversed(missing) if one.name == name), None):
+                originals[id(part)] = file
+                missing.remove(file)
+        for bad in (file for file in missing if file.rejection and not is_export):
+            copy = _copy_of(self.conversation[bad.at], self.conversation, prompt)
+            converted = [id(part) for part in attachments_of(copy) if id(part) not in originals]
+            files = [file for file in missing if file.at == bad.at]
+            originals |= {part: files[at] if len(files) == len(converted) else bad for at, part in enumerate(converted)}
+        return {part for part, file in originals.items() if file.rejection}
+
+    def _texts(self) -> list[str]:
+        """Returns those of the rejected text files, each before its beginnings. One that was sent again stays."""
+        kept = [_decoded(file.part) for file in self.files if not file.rejection]
+        texts = sorted((_decoded(file.part) for file in self.files if file.rejection), reverse=True)
+        return [text for text in texts if text and not any(other.startswith(text) for other in kept)]
+
+
+def _copy_of(message: Json, conversation: Sequence[Json], prompt: list[Any]) -> object:
+    """Finds an earlier message in a host's prompt by its text, or else by its place."""
+    known, asked = ([*filter(_parts_of, messages)] for messages in (conversation, prompt))
+    text = "".join(map(_text_of, _parts_of(message)))
+    alike, copies = ([one for one in some if "".join(map(_text_of, _parts_of(one))) == text] for some in (known, asked))
+    pairs = [*zip(reversed(alike), reversed(copies), strict=False)]
+    if len(known) == len(asked):
+        pairs += zip(known, asked, strict=True)
+    return next((copy for one, copy in pairs if one is message and copy is not asked[-1]), None)
+
+
+def _decoded(part: Json) -> str:
+    """Returns the text of a text file, as the export has it."""
+    try:
+        head, _, data = part["source"]["value"].rpartition(";base64,")
+        is_text = re.match("text/|application/json", head[len("data:") :] or part["source"]["mimeType"], re.I)
+        return base64.urlsafe_b64decode(data + "==").decode() if is_text else ""
+    except (AttributeError, KeyError, TypeError, ValueError):
+        return ""
+
+
+def _parts_of(message: object) -> list[Any]:
+    if not isinstance(message, dict) or message.get("role", "user") != "user" or message.get("type") == "reasoning":
+        return []
+    content = message.get("content", message.get("parts"))
+    return content if isinstance(content, list) else [content] if isinstance(content, str) else []
+
+
+def _text_of(part: object) -> str:
+    text = part.get("text") if isinstance(part, dict) else part
+    return text if isinstance(text, str) else ""
 
 
 def attachments_of(message: object) -> list[Json]:
     """Returns those of a user's message."""
-    if not isinstance(message, dict) or message.get("role", "user") != "user":
-        return []
-    content = message.get("content", message.get("parts"))
-    return [*filter(is_attachment, content)] if isinstance(content, list) else []
+    return [*filter(is_attachment, _parts_of(message))]
 
 
 def is_attachment(part: object) -> bool:
@@ -89,7 +147,9 @@ def _content_of(part: object) -> str | None:
 
 def mark_of(execution: Execution, prompt: object) -> Json:
     """Returns a member for the outcome of a model step, which names the attachments of its prompt."""
-    parts = [part for one in (prompt if isinstance(prompt, list) else [prompt]) for part in attachments_of(one)]
+    parts: list[Json] = []
+    for part in (part for one in (prompt if isinstance(prompt, list) else [prompt]) for part in _parts_of(one)):
+        parts += [part] if is_attachment(part) else [{"data": head} for head in _TEXT_FILE_HEAD.findall(_text_of(part))]
     if parts:
         return {"attachments": [*map(name_of, parts[-MAX_NAMES:])]}
     return {"textOnly": True} if any(map(attachments_of, execution.branch["messages"])) else {}
@@ -98,38 +158,40 @@ def mark_of(execution: Execution, prompt: object) -> Json:
 async def read_rejected(execution: Execution, messages: list[Json]) -> RejectedMessages:
     """Returns the earlier messages with attachments that a provider has rejected."""
     newest = max((at for at, one in enumerate(messages) if one["role"] == "user"), default=0)
-    if files := [File(at, part, name_of(part)) for at in range(newest) for part in attachments_of(messages[at])]:
-        await _follow(execution, messages, newest, Verdicts(messages, files))
+    files = [File(at, part, name_of(part)) for at, one in enumerate(messages) for part in attachments_of(one)]
+    if files and files[0].at < newest:
+        await _follow(EarlierRecords(execution), messages, newest, Verdicts(messages, files))
+    if any(file.rejection and file.rejection.answers == 0 for file in files):
+        run_id = execution.hold.run_id
+        logger.warning("run %s leaves out attachments, because a provider has rejected a prompt with them", run_id)
     return RejectedMessages(messages, files)
 
 
-async def _follow(execution: Execution, messages: list[Json], newest: int, verdicts: Verdicts) -> None:
-    """Reads an earlier run if an attachment has no verdict yet, or if the run has said nothing.
+async def _follow(earlier: EarlierRecords, messages: list[Json], newest: int, verdicts: Verdicts) -> None:
+    """Reads the earlier runs, back to one that got answers with all attachments.
 
     The status of a run does not tell how its model calls have ended, because an agent can catch the error.
     """
-    earlier = EarlierRecords(execution)
     run_ids = await earlier.run_ids()
-    known, places, end = {*run_ids}, {one["id"]: at for at, one in enumerate(messages)}, -1
+    known, places, runs = {*run_ids}, {one["id"]: at for at, one in enumerate(messages)}, []
     spoken = {writer_of(one["id"], known): at for at, one in enumerate(messages) if one["role"] == "assistant"}
-    first = max((n for n, run_id in enumerate(run_ids) if spoken.get(run_id, newest) < verdicts.files[0].at), default=0)
-    unanswered = max(
-        (at for at in range(newest) if messages[at]["role"] == messages[at + 1]["role"] == "user"), default=-1
-    )
-    for run_id in run_ids[first:]:
-        if end > unanswered and not verdicts.is_open(newest):
+    for run_id in reversed(run_ids):
+        calls = [Call(*call) for call in await earlier.once(_calls_of, run_id)]
+        end, works = spoken.get(run_id, -1), all(call.is_answered for call in calls)
+        if end < 0 or not works:  # an attachment can have come by steering, after the last reply
+            end = max(end, places.get(await earlier.once(_last_id_of, run_id), -1))
+        if not 0 <= end < newest:
+            continue  # a retry gets the prompt of the run that has failed
+        runs.append((calls, end))
+        names = [file.name for file in verdicts.files if file.at <= end]
+        if not names or (works and any(call.names == names for call in calls)):
             break
-        if run_id in spoken and not verdicts.is_open(spoken[run_id]):
-            continue
-        calls, last_id = await earlier.once(_outcome_of, run_id)
-        if (end := max(spoken.get(run_id, -1), places.get(last_id, -1))) >= newest:
-            break  # a retry gets the prompt of the run that has failed
-        if end >= 0:
-            verdicts.judge([Call(*call) for call in calls], end)
+    for calls, end in reversed(runs):
+        verdicts.judge(calls, end)
 
 
-async def _outcome_of(earlier: EarlierRecords, run_id: str) -> tuple[list[Call], str]:
-    """Returns the model calls of a run, and the id of its last message."""
+async def _calls_of(earlier: EarlierRecords, run_id: str) -> list[Call]:
+    """Returns the model calls of a run that were answered or refused."""
     calls, others = list[Call](), list[Call]()
     async for record in earlier.of(run_id):
         if _MODEL_STEP.search(str(record.get("step"))):
@@ -138,5 +200,9 @@ async def _outcome_of(earlier: EarlierRecords, run_id: str) -> tuple[list[Call],
             others.append(call_of({"error": "", "cause": cause})._replace(is_other=True))
     if all(call.is_answered for call in calls):
         calls += [call for call in others if call.blames == "attachment"]
+    return [call for call in calls if call.is_answered or call.blames]
+
+
+async def _last_id_of(earlier: EarlierRecords, run_id: str) -> str:
     last = (await earlier.read(run_id, "/transcript", scope="branch", messages=1)).get("messages")
-    return calls, last[-1]["id"] if last else ""
+    return str(last[-1]["id"]) if last else ""

@@ -1,7 +1,12 @@
 """Decides from the model calls of earlier runs which attachments a provider has rejected.
 
-A refused prompt puts its most likely attachments under suspicion, and the next prompt has notes for them. If that one
-fails in the same way, they come back. If it is answered, the notes stay. JavaScript has the same rules.
+1. Each refused prompt counts against its most likely attachments, and an answer clears the count. After one to four
+   refusals, notes replace them. While the refusals go on, the next likely ones follow. So the thread gets free.
+2. A note is final if the error names an attachment, and no longer comes without it. Otherwise the attachment comes
+   back after two answered runs, for a last try.
+3. If a prompt without any attachments fails in the same way, they come back at once.
+
+JavaScript has the same rules.
 """
 
 import re
@@ -14,18 +19,19 @@ from ._events import Json
 MAX_NAMES = 32
 """A record names only the last attachments of its prompt."""
 
-_MAX_IDLE_RUNS = 10  # that tell nothing about an attachment. Their agent may use no model steps at all
-_MAX_UNSURE_FAILURES = 3  # then one prompt goes without the attachment, so that no wording blocks a thread for ever
+_MAX_UNLIKELY_FAILURES = 3
+_ANSWERS_BEFORE_LAST_TRY = 2
 # What a library says about an attachment that it cannot send. It then makes no request, so there is no status.
 _UNSUPPORTED = re.compile("unsupported|not support|only .{1,80} supported", re.IGNORECASE)
 _BLAMED = {  # the first match counts
-    "": r"api.?key (not|exp)|credit balance|schema for|\btools[.\[]\d|tool_result\.|model_not_found",
+    "": r"api.?key (not|exp)|credit balance|schema for|\btools[.\[]\d|tool_result\.|model_not_found|_tokens is",
+    "unknown": "timeout while|timed out",  # OpenAI and Gemini answer 400 if a good link is slow
     "attachment": (
         r"(?<![\w/-])(invalid_|input_)?"
-        r"(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal)"
+        r"(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal|provided url)"
         r"(s|ing|_?(url|data|id|type))?(?![\w-])"
     ),
-    "prompt": "too (long|large)|context.(length|window)",
+    "size": "too (long|large)|context.(length|window)|token count|payload size",
     "setting": "key|billing|quota|usage|model|tool|function|schema|parameter"
     "|temperature|top_|_tokens|thinking|location",
 }
@@ -42,10 +48,12 @@ class Call(NamedTuple):
     is_other: bool = False  # the failure of another step or of the agent, which may have called a model
 
 
-class _Rejection(NamedTuple):
+@dataclass
+class _Rejection:
     reason: str
     turn: int
-    is_unsure: bool
+    is_final: bool
+    answers: int = 0  # the runs that have worked since
 
 
 @dataclass(eq=False)
@@ -55,7 +63,7 @@ class File:
     at: int  # the place of its message
     part: Json
     name: str
-    runs_left: int = _MAX_IDLE_RUNS  # 0 once it has a verdict
+    sent_as: str = ""  # its name in the last prompt. A host can have converted it
     failures: int = 0
     is_answered: bool = False  # by any call
     is_accepted: bool = False  # by the last call of a run
@@ -67,11 +75,12 @@ class File:
     def link(self) -> str:
         """Its URL or its id at the provider. It is empty for data."""
         source = self.part.get("source")
-        return str(source.get("value") or "") if isinstance(source, dict) and source.get("type") != "data" else ""
+        link = str(source.get("value") or "") if isinstance(source, dict) and source.get("type") != "data" else ""
+        return re.sub(r"^.*\bfiles/(?=\w{10})", "", link)  # Gemini quotes only the id
 
     def is_quoted(self, call: Call) -> bool:
         """Reports whether the error of a call has its link."""
-        return bool(self.link) and self.link in call.text
+        return bool(self.link) and any(not re.match(r"\w", rest, re.A) for rest in call.text.split(self.link)[1:])
 
 
 def call_of(record: Json) -> Call:
@@ -81,8 +90,9 @@ def call_of(record: Json) -> Call:
     text = str(cause.get("message", record.get("error")))[:2000]
     value = record.get("value") or record
     mark = _object(value[0] if isinstance(value, list) else value)  # a list has the chunks of TanStack AI
-    blames = next((what for what, words in _BLAMED.items() if re.search(words, text, re.I | re.A)), "prompt")
-    is_refusal = status in (400, 413, 415, 422) or (status == 404 and blames == "attachment")
+    otherwise = "size" if status == 413 else "unknown"
+    blames = next((what for what, words in _BLAMED.items() if re.search(words, text, re.I | re.A)), otherwise)
+    is_refusal = status in (400, 413, 415, 422) or (status in (403, 404) and blames == "attachment")
     if cause.get("name") == "AI_DownloadError":  # it has the mark of the call before
         is_final = status in (400, 401, 403, 404, 410) or re.search("not allowed|exceed", text)
         mark, blames = {}, "attachment" if is_final else "setting"
@@ -102,11 +112,7 @@ class Verdicts:
 
     def __init__(self, messages: list[Json], files: list[File]) -> None:
         self._messages, self.files = messages, files
-        self._unrelated: set[str] = set()  # the reasons for which prompts without new attachments fail
-
-    def is_open(self, said: int) -> bool:
-        """Reports whether an attachment before the next reply has no verdict yet. It can have come by steering."""
-        return any(file.runs_left > 0 and not self._has_reply(said, file.at) for file in self.files)
+        self._unrelated: set[str] = set()  # the reasons for which prompts without attachments fail
 
     def judge(self, calls: list[Call], end: int) -> None:
         """Takes the calls of the next run. `end` is the place of its last message."""
@@ -116,30 +122,25 @@ class Verdicts:
         has, failed = _matcher_of(calls, sent), list[tuple[File, Call]]()
         for file in sent:
             has_reply = self._has_reply(file.at, end)
-            own = [one for one in calls if (one.is_answered or one.blames) and has(one, file)]
-            own = [one for one in own if not (one.is_other and has_reply)]
-            call = next((one for one in reversed(own[-1:] if has_reply else own) if one.blames), None)
-            file.is_answered |= any(one.is_answered for one in own)
-            if call and (not file.is_accepted or call.blames == "attachment"):
-                failed.append((file, call))
-            elif own and own[-1].is_answered:
-                file.is_accepted, file.rejection, file.runs_left, file.failures = True, None, 0, 0
-        for file, call in self._suspects(failed):
-            is_unsure = not file.is_last_try and (call.blames == "setting" or call.reason in self._unrelated)
-            # After an answer, the result of a tool is the more likely reason.
-            has_worked = file.is_answered and self._has_reply(file.at, end) and not file.is_quoted(call)
-            file.runs_left, file.failures = _MAX_IDLE_RUNS, file.failures + 1
-            if file.failures > (_MAX_UNSURE_FAILURES if is_unsure else 1 if has_worked else 0):
-                file.rejection, file.was_rejected = _Rejection(call.reason, turn, is_unsure), True
-        suspects = [file for file in sent if file.failures or not file.is_answered]
-        self._review(calls, files, turn, lambda call: any(has(call, file) for file in suspects))
+            own = [one for one in calls if has(one, file) and not (one.is_other and has_reply)]
+            refusal = next((one for one in reversed(own[-1:] if has_reply else own) if one.blames), None)
+            is_answered = any(one.is_answered for one in own)
+            file.is_answered |= is_answered
+            if refusal and not (is_answered and file.is_accepted and refusal.blames != "attachment"):
+                failed.append((file, refusal))
+            elif is_answered:
+                file.is_accepted, file.is_last_try, file.rejection, file.failures = True, False, None, 0
+        suspects = self._suspects(failed)
+        self._review(calls, [file for file in files if file not in sent], suspects)
+        for file, call in suspects:
+            self._blame(file, call, turn, has_worked=file.is_answered and self._has_reply(file.at, end))
 
     def _suspects(self, failed: list[tuple[File, Call]]) -> list[tuple[File, Call]]:
         signs: list[Callable[[File, Call], object]] = [
             File.is_quoted,
+            lambda file, call: file.link and re.search("download|fetch|expired|not (exist|found)", call.text, re.I),
             lambda file, _: not file.is_accepted,
             lambda file, _: not file.is_answered,
-            lambda file, _: file.is_accepted and file.link,  # it can have expired
             self._is_at_named_place,
         ]
         for sign in signs:
@@ -150,21 +151,31 @@ class Verdicts:
         place = re.search(r"content[.\[](\d+)", call.text)
         return place is not None and self._messages[file.at]["content"][int(place[1]) :][:1] == [file.part]
 
-    def _review(self, calls: list[Call], files: list[File], turn: int, has_suspect: Callable[[Call], bool]) -> None:
-        """Gives an attachment back if a prompt without it fails in the same way."""
-        has_answer, works = any(one.is_answered for one in calls), all(one.is_answered for one in calls)
-        main = calls[:1] if has_answer and self._has_reply(turn, turn + 1) else calls  # not a title after the reply
-        reasons = {call.reason for call in main if call.blames and not has_suspect(call)}
-        self._unrelated = set() if works else self._unrelated | reasons
-        for file in (file for file in files if file.runs_left > 0):
-            if (rejection := file.rejection) and rejection.reason in reasons:
-                file.rejection, file.failures, file.is_last_try = None, 0, False
-            elif rejection and rejection.is_unsure and rejection.turn < turn and has_answer:
-                file.rejection, file.is_last_try = None, True  # somebody may have repaired the setting just then
-            elif rejection and works and has_answer:
-                file.runs_left = 0
-            elif works or has_answer:
-                file.runs_left -= 1
+    def _blame(self, file: File, call: Call, turn: int, *, has_worked: bool) -> None:
+        is_unrelated = call.reason in self._unrelated
+        is_sure = not is_unrelated and (call.blames == "attachment" or (call.blames == "size" and not has_worked))
+        is_unlikely = not is_sure and (is_unrelated or call.blames == "setting" or file.is_accepted)
+        # After an answer, the result of a tool is the more likely reason.
+        allowed = _MAX_UNLIKELY_FAILURES if is_unlikely else 1 if has_worked and not file.is_quoted(call) else 0
+        file.failures += 1
+        if file.failures > allowed:
+            file.rejection, file.was_rejected = _Rejection(call.reason, turn, file.is_last_try or is_sure), True
+
+    def _review(self, calls: list[Call], left_out: list[File], suspects: list[tuple[File, Call]]) -> None:
+        """Gives attachments back, by the rules 2 and 3."""
+        has_answer, reasons = any(one.is_answered for one in calls), {one.reason for one in calls if one.blames}
+        if calls and not suspects:
+            self._unrelated = set() if has_answer else reasons
+        for file, rejection in ((file, file.rejection) for file in left_out if file.rejection):
+            if rejection.reason not in reasons:
+                rejection.answers += has_answer
+                if rejection.answers == _ANSWERS_BEFORE_LAST_TRY and not rejection.is_final:
+                    file.rejection, file.is_last_try = None, True
+            elif rejection.answers == 0:
+                if self._unrelated and not suspects:
+                    file.rejection, file.is_last_try, file.failures = None, False, 0
+                elif all(other.is_answered and not other.is_quoted(call) for other, call in suspects):
+                    rejection.is_final = False  # no new attachment explains the error
 
     def _has_reply(self, after: int, end: int) -> bool:
         return any(self._messages[at]["role"] == "assistant" for at in range(after + 1, end + 1))
@@ -179,6 +190,8 @@ def _matcher_of(calls: list[Call], files: list[File]) -> Callable[[Call, File], 
     named = {name for names in lists for name in names}
     unknown = (name for name in reversed(max([[], *lists], key=len)) if name not in known)
     found = {file: file.name if file.name in named else next(unknown, None) for file in reversed(files)}
+    for file, name in found.items():
+        file.sent_as = name or file.sent_as
 
     def has(call: Call, file: File) -> bool:
         if call.names is None:  # an earlier version, or a call before the first attachment came by steering

@@ -10,7 +10,7 @@ from langchain_core.messages import convert_to_openai_messages
 from langchain_openai import ChatOpenAI
 from langgraph.graph import START, MessagesState, StateGraph
 
-from attachments import CASES, Thread, url_of
+from attachments import CASES, Thread, converted, url_of, with_images
 from runlog.langgraph import invoke
 from stage import Stage
 
@@ -46,3 +46,25 @@ async def test_threads(stage: Stage, case: str, schema: Any) -> None:
 async def test_steering(stage: Stage) -> None:
     graph = create_agent(model_of(thread := Thread(stage)), [thread.look])
     await thread.steer(lambda run: invoke(run, graph, steer=True))
+
+
+@pytest.mark.parametrize("keeps_id", [False, True])
+@pytest.mark.parametrize("case", ["two bad ones in a row", "the error names the place"])
+async def test_the_host_converts_the_files(stage: Stage, case: str, keeps_id: bool) -> None:
+    graph = create_agent(model_of(thread := Thread(stage)))
+
+    async def agent(run: Any) -> None:
+        if isinstance(content := run.messages[-1]["content"], list):
+            content = [{"type": "image_url", "image_url": {"url": converted(p["source"]["value"])}} for p in content]
+        message = {"role": "user", "content": content, "id": run.messages[-1]["id"] if keeps_id else None}
+        await invoke(run, graph, input={"messages": [message]})
+
+    await thread.play(case, agent)
+
+
+async def test_a_resized_file_may_be_sent_again(stage: Stage) -> None:
+    graph = create_agent(model_of(thread := Thread(stage)))
+    message = {"role": "user", "content": [{"type": "image_url", "image_url": {"url": url_of("GOODtiny")}}]}
+    for thread.turn, status in (({"error": "400 wrong media type"}, "failed"), ({}, "completed")):
+        await stage.turn(lambda run: invoke(run, graph, input={"messages": [message]}), with_images("GOOD"), status)
+    assert thread.prompts[-1].endswith("GOOD")

@@ -7,7 +7,7 @@ import openai
 import pytest
 from agents import Agent, OpenAIChatCompletionsModel, function_tool, set_tracing_disabled
 
-from attachments import CASES, Thread, url_of
+from attachments import CASES, Thread, converted, url_of
 from runlog.openai_agents import invoke
 from stage import Stage
 
@@ -20,9 +20,9 @@ def desk_of(thread: Thread) -> Agent[Any]:
     return Agent("desk", model=OpenAIChatCompletionsModel("m", client), tools=[function_tool(thread.look)])
 
 
-def item_of(role: str, content: Any) -> Any:
+def item_of(role: str, content: Any, convert: Any = url_of) -> Any:
     if isinstance(content, list):
-        content = [{"type": "input_image", "image_url": url_of(part["source"]["value"])} for part in content]
+        content = [{"type": "input_image", "image_url": convert(part["source"]["value"])} for part in content]
     return {"role": role, "content": content}
 
 
@@ -46,3 +46,13 @@ async def test_threads(stage: Stage, case: str, has_own_input: bool) -> None:
 async def test_steering(stage: Stage) -> None:
     desk = desk_of(thread := Thread(stage))
     await thread.steer(lambda run: invoke(run, desk, steer=True))
+
+
+@pytest.mark.parametrize("case", ["two bad ones in a row", "the error names the place"])
+async def test_the_host_converts_the_files(stage: Stage, case: str) -> None:
+    desk = desk_of(thread := Thread(stage))
+
+    async def agent(run: Any) -> None:
+        await invoke(run, desk, input=[item_of(one["role"], one["content"], converted) for one in run.messages])
+
+    await thread.play(case, agent)

@@ -14,13 +14,15 @@ class Rejected:
 
     def __init__(self, rejected: RejectedMessages | None = None) -> None:
         self._ids = RejectedMessages() if rejected is None else rejected
-        attachments = self._ids.attachments
+        conversation, files = self._ids.conversation, self._ids.files
         self._originals: dict[str, Any] = {
             one["id"]: human_message(with_notes(one)).content for one in self._ids.suspected
         }
-        self._kept = {(id, name) for id, name, is_rejected in attachments if not is_rejected}
+        kept = [file for file in files if not file.rejection]
+        self._kept = {(conversation[file.at]["id"], name) for file in kept for name in (file.name, file.sent_as)}
         # A host or a reducer can make its own messages, with other ids. A file that the user has sent again stays.
-        self._names = {name for _, name, _ in attachments} - {name for _, name in self._kept}
+        self._names = {name for file in files for name in (file.name, file.sent_as)} - {name for _, name in self._kept}
+        self._sent_again = {file.sent_as for file in files if any(one.name == file.name for one in kept)}
 
     def leave_out(self, value: Any) -> Any:
         """Changes the user's messages in a value, and returns it. A model's call can name the same URL."""
@@ -35,6 +37,8 @@ class Rejected:
 
     def without(self, messages: list[Any]) -> list[Any]:
         """Like `leave_out`, for messages that belong to the host."""
+        if self._ids and messages and isinstance(blocks := member_of(messages[-1], "content"), list):
+            self._names -= self._sent_again & {name_of(block) for block in blocks if is_attachment(block)}
         return [*self.leave_out(copy.deepcopy(messages))] if self._ids else messages
 
     def _put_back(self, id: str, blocks: list[Any]) -> None:

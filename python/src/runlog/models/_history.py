@@ -81,7 +81,7 @@ class HistoryReader:
         if end := self.end_of_results:
             take_results(messages, (await self._export(format, end["runId"], end["at"], MAX_CHARS))["messages"])
         if rejected := await read_rejected(execution, conversation):
-            messages = rejected.with_notes(messages)
+            messages = rejected.with_notes(messages, is_export=True)
         history, form = _in_form(format, messages, envelope.get("system")), PROMPT_FORMS[format]
         if model:
             earlier = EarlierRecords(execution)
