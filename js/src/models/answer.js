@@ -1,4 +1,5 @@
 // The answer of a model: how it is read, what is stored of it, and how it is rebuilt. docs/internals/storage.md has the stored form.
+import { shortIdOf } from "../call-ids.js";
 import { throwErrorIn } from "./failure.js";
 import { isObject, objectsIn, sum } from "./format.js";
 import { framesOf } from "./sse.js";
@@ -19,9 +20,6 @@ import { framesOf } from "./sse.js";
  * @property {string} [messageId] the ids of its messages begin with this. A silent answer has none
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
  */
-
-/** LiteLLM puts signatures into the ids of calls. @param {unknown} id @returns {id is string} */
-const fitsLog = (id) => typeof id === "string" && id !== "" && new TextEncoder().encode(id).length <= 1024;
 
 /** @param {Response} response */
 export const keptHeaders = ({ headers }) => Object.fromEntries([...headers].filter(([name]) => name === "x-request-id" || name === "request-id"));
@@ -60,8 +58,8 @@ export async function readAnswer(request, response, step, speaker, taken = new S
   const body = bodyOf(request, answer);
   if (!speaker?.hasSpoken) for (const piece of format.piecesOf(body)) speaker?.say(piece);
 
-  const ids = format.callsOf(body).map(({ id }) => id);
-  const callIds = ids.map((id, at) => (fitsLog(id) && ids.indexOf(id) === at && !taken.has(id) ? id : newId(at)));
+  const ids = format.callsOf(body).map(({ id }) => id), short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
+  const callIds = short.map((id, at) => (typeof id === "string" && id !== "" && short.indexOf(id) === at && !taken.has(id) ? id : newId(at)));
   for (const id of callIds) taken.add(id);
   if (callIds.some((id, at) => id !== ids[at])) answer.callIds = callIds;
   speaker?.call(callsIn(request, answer));

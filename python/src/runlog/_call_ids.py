@@ -1,9 +1,11 @@
-"""Ids of tool calls that are too long for an event. LiteLLM puts the thought signature of Gemini into an id.
+"""How the id of a tool call in the log differs from that of the provider.
 
-The framework and the provider keep such an id. Events, questions and the names of steps have a short one.
+LiteLLM puts the thought signature of Gemini into an id, which is then too long for an event. The framework and the
+provider keep such an id. Events, questions and the names of steps have a short one.
 """
 
 import hashlib
+import re
 
 from ._events import Json
 
@@ -26,3 +28,8 @@ def provider_id(call: Json) -> str:
     """Returns the id that a model gets for a call of a transcript. The suffix of an id that was used before stays."""
     id, original = str(call["id"]), (call.get("metadata") or {}).get(_ORIGINAL)
     return id.replace(logged_id(original), original) if isinstance(original, str) else id
+
+
+def as_sent(call_id: str) -> str:
+    """Returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before."""
+    return re.sub(r"(--r?\d+)+$", "", call_id)

@@ -1,9 +1,9 @@
 """A run can end before the tool of a call has run, usually to ask for an approval. A later run gives the result."""
 
 import asyncio
-import re
 from typing import NamedTuple
 
+from .._call_ids import as_sent
 from .._cluster._history import read_questions_before
 from .._cluster._nodes import run_path
 from .._events import Json
@@ -80,11 +80,6 @@ class EarlierCalls:
         call_ids = {one["interruptId"]: one["interrupt"].get("toolCallId") for one in asked}
         answers = (execution.journal.started or {})["input"]["resume"]
         return {as_sent(call_ids.get(one["interruptId"]) or "") for one in answers if not _says_no(one)}
-
-
-def as_sent(id: str) -> str:
-    """A transcript adds `--2` or `--r5` to an id that was used before."""
-    return re.sub(r"(--r?\d+)+$", "", id)
 
 
 def take_results(exported: list[Json], later: list[Json]) -> None:

@@ -8,12 +8,13 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from .._call_ids import as_sent, logged_id
 from .._errors import RunlogError
 from .._steps._execution import Execution
 from .._steps._scopes import escape
 from .._values._annotations import to_json
 from .._warnings import warn_once
-from ._earlier_calls import EarlierCall, EarlierCalls, as_sent
+from ._earlier_calls import EarlierCall, EarlierCalls
 from ._request import digest
 from ._scopes import Answer, Scopes
 from ._wire import Call
@@ -112,7 +113,7 @@ async def take_earlier_call(execution: Execution, use: Use) -> str | None:
     def rank(call: EarlierCall) -> tuple[int, int, bool]:
         return *_distance(_leaves(call.arguments), given), not call.is_approved
 
-    with_id = [call for call in calls if use.call_id in (call.id, as_sent(call.id))][:1]
+    with_id = [call for call in calls if use.call_id and logged_id(use.call_id) in (call.id, as_sent(call.id))][:1]
     fitting = (call for call in calls if call.name == use.name and (call.is_approved or rank(call)[0] == 0))
     for call in with_id or sorted(fitting, key=rank):
         if scopes.is_free(step := f"tool:{escape(call.id)}") and not execution.scopes.count_of(step):

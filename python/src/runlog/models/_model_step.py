@@ -5,6 +5,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from .._attachments import mark_of
+from .._call_ids import logged_id
 from .._errors import RunlogError
 from .._events import Json
 from .._retry import Backoff
@@ -25,8 +26,6 @@ from ._request import ModelRequest
 from ._scopes import Answer, Scopes
 from ._thinking import EarlierThinking, setup_of
 from ._wire import objects_in
-
-_MAX_ID_BYTES = 1024  # in the log. LiteLLM puts signatures into the ids of calls
 
 
 @dataclass(frozen=True)
@@ -166,8 +165,8 @@ def _give_ids(request: ModelRequest, stored: Json, used: set[str], key: str) -> 
     """Gemini gives its calls no ids, and parallel answers can have the same. The SDK does not see the new ones."""
     given, ids = [call.id for call in calls_in(request, stored)], []
     for index, id in enumerate(given):
-        fits = isinstance(id, str) and len(id.encode(errors="surrogatepass")) <= _MAX_ID_BYTES
-        ids.append(id if id and fits and id not in used else f"call_{key[:16]}_{index}")
+        short = logged_id(id) if isinstance(id, str) else None
+        ids.append(short if short and short not in used else f"call_{key[:16]}_{index}")
         used.add(ids[-1])
     if ids != given:
         stored["callIds"] = ids

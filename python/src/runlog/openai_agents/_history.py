@@ -1,12 +1,11 @@
 """Makes the input of a model from the conversation in the log."""
 
 import json
-import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from .._call_ids import provider_id
+from .._call_ids import as_sent, provider_id
 from .._conversation import NOT_ANSWERED, readable, source_of
 from .._events import Json
 from ._answer import as_input
@@ -25,12 +24,8 @@ def after_call(messages: list[Json], call_id: str) -> list[Json]:
     """Returns the messages after the one with a call. The id is that of the thread's transcript."""
     ids = [(at, call["id"]) for at, message in enumerate(messages) for call in message.get("toolCalls") or ()]
     # A branch can have another addition to an id that was used again, or none.
-    found = [at for at, id in ids if id == call_id] or [at for at, id in ids if _sent(id) == _sent(call_id)]
+    found = [at for at, id in ids if id == call_id] or [at for at, id in ids if as_sent(id) == as_sent(call_id)]
     return messages[found[-1] + 1 :] if found else []
-
-
-def _sent(call_id: str) -> str:
-    return re.sub(r"(--r?\d+)+$", "", call_id)
 
 
 def with_numbered_calls(items: list[Any]) -> list[Any]:
@@ -44,7 +39,7 @@ def with_numbered_calls(items: list[Any]) -> list[Any]:
     for item in items:
         kind, id = item.get("type"), item.get("call_id")
         if kind == "function_call" and item.get("id") not in item_ids:
-            uses[sent := _sent(id)] += 1
+            uses[sent := as_sent(id)] += 1
             newest[id] = f"{sent}--{uses[sent]}" if uses[sent] > 1 else sent
             item_ids |= {item.get("id")} - {None, FAKE_RESPONSES_ID}
         is_of_call = kind in ("function_call", "function_call_output") and id in newest
