@@ -17,7 +17,7 @@ async function asking(amounts, { api = "openai", about = Object.keys(amounts), t
   const effects = [], next = (agent, input = question()) => play(agent, { threadId, input });
   await next(async (run) => {
     await apis[api].ask({ url, fetch: durableFetch }, true, [apis[api].question("Pay.")]);
-    for (const id of about) run.interrupt(id, { toolCallId: id in amounts ? id : undefined });
+    for (const id of about) run.interrupt(id.slice(0, 3), { toolCallId: id in amounts ? id : undefined });
   });
   return { next, effects, charge: durableTool("charge", ({ euros }) => (effects.push(euros), `paid ${euros}`)) };
 }
@@ -60,6 +60,11 @@ it("a tool answers a call whose id the thread has had before", async () => {
     const { result } = await next(async (run) => (await charge({ euros }, { toolCallId: "a" }), resultsIn(run)), answers({ a: true }));
     assert.deepEqual(result, ["paid 5", "paid 7"].slice(0, n + 1));
   }
+});
+
+it("a question can name a call by an id that is too long for the log", async () => {
+  const long = "b".repeat(1020), { next, charge } = await asking({ a: 5, [long]: 5 }, { about: [long] });
+  assert.deepEqual((await next(async (run) => (await charge({ euros: 5 }), resultsIn(run)), answers({ bbb: true }))).result, ["No result", "paid 5"]);
 });
 
 it("a tool has its effect once if its run fails, and is retried or answered again", async () => {

@@ -1,4 +1,5 @@
 // A run can end before the tool of a call has run, usually to ask for an approval. A later run then gives that call its result.
+import { shortIdOf } from "../call-ids.js";
 import { asSent } from "../history.js";
 import { workingAgents } from "../steps/agents.js";
 import { escaped } from "../steps/scope.js";
@@ -40,7 +41,8 @@ async function readCalls(steps) {
   const answered = new Set(objectsIn(messages).map(({ toolCallId }) => toolCallId));
   // If a question has opened again, its tool can have a result already. The same step then returns that.
   const isOpen = (/** @type {Json} */ { id }) => (steps.earlier.callIds.has(id) ? resumes : !answered.has(id));
-  const approved = answers.filter(({ status, payload }) => status === "resolved" && (payload?.approved ?? payload) !== false).map(({ toolCallId }) => asSent(toolCallId ?? ""));
+  const agreeing = answers.filter(({ status, payload }) => status === "resolved" && (payload?.approved ?? payload) !== false);
+  const approved = await Promise.all(agreeing.map(({ toolCallId }) => shortIdOf(toolCallId) ?? asSent(toolCallId ?? "")));
   const said = objectsIn(messages).filter(({ role }) => role === "assistant").slice(resumes ? 0 : -1).reverse();
   const calls = said.flatMap(({ toolCalls }) => objectsIn(toolCalls)).filter(isOpen);
   const begun = calls.length > 0 ? steps.past.records.flatMap(({ begin }) => begin ?? []) : [];

@@ -1,4 +1,5 @@
 // Tools of libraries that know nothing of runlog. Not all of them tell a tool the id of its call.
+import { shortIdOf } from "../call-ids.js";
 import { digest } from "../digest.js";
 import { asSent } from "../history.js";
 import { pause } from "../pause.js";
@@ -131,11 +132,11 @@ function takeCall({ steps, scope }, name, args, id) {
  * @param {NonNullable<ReturnType<typeof callerOf>>} caller
  * @param {string} name
  * @param {unknown} given
- * @param {string | undefined} id
+ * @param {string | undefined} sentId
  */
-async function takeEarlierCall({ steps, scope }, name, given, id) {
+async function takeEarlierCall({ steps, scope }, name, given, sentId) {
   if (isInTool(scope) || scope.isStopped || steps.isClosed) return undefined;
-  const calls = await earlierCallsOf(steps), { begun } = callsOf(scope);
+  const calls = await earlierCallsOf(steps), id = (await shortIdOf(sentId)) ?? sentId, { begun } = callsOf(scope);
   const free = calls.filter((call) => (call.place ?? scope.prefix) === scope.prefix && !begun.has(call.id) && scope.countOf(`tool:${call.id}`) === 0);
   const fitting = free.filter((call) => call.name === name && (call.isApproved || agreement(call.args, argumentsOf(given)) === agreement(call.args, call.args)));
   const best = bestFor(given, fitting), withId = calls.find((call) => call.id === id || asSent(call.id) === id);

@@ -40,7 +40,7 @@ def asking(providers: Providers, amounts: dict[str, int], about: Iterable[str], 
     async def agent(run: runlog.Run) -> None:
         await ask(model, format, [user_message(format, "Pay.")], stream=True)
         for id in about:
-            run.interrupt(id, tool_call_id=id if id in amounts else None)
+            run.interrupt(id[:3], tool_call_id=id if id in amounts else None)
 
     return agent
 
@@ -96,6 +96,12 @@ async def test_an_id_that_the_thread_has_had_before(stage: Stage, providers: Pro
         await stage.turn(asking(providers, {"a": euros}, ["a"]), status="waiting")
         await stage.turn(lambda _, euros=euros: charge(euros, tool_call_id="a"), answers({"a": True}))
     assert (await stage.turn(results_in)).result == ["paid 5", "paid 7"]
+
+
+async def test_an_id_that_is_too_long_for_the_log(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 5, "b" * 1020: 5}, ["b" * 1020]), status="waiting")
+    await stage.turn(lambda _: charge(5), answers({"bbb": True}))
+    assert (await stage.turn(results_in)).result == ["No result", "paid 5"]
 
 
 async def test_one_effect_if_the_run_is_retried_or_answered_again(stage: Stage, providers: Providers) -> None:

@@ -3,7 +3,7 @@
 import asyncio
 from typing import NamedTuple
 
-from .._call_ids import as_sent
+from .._call_ids import as_sent, logged_id
 from .._cluster._history import read_questions_before
 from .._cluster._nodes import run_path
 from .._events import Json
@@ -77,9 +77,9 @@ class EarlierCalls:
     async def _read_approved(self) -> set[str]:
         execution, hold = self._execution, self._execution.hold
         asked = await read_questions_before(execution.nodes, hold.thread_id, hold.first_run_id)
-        call_ids = {one["interruptId"]: one["interrupt"].get("toolCallId") for one in asked}
+        call_ids = {one["interruptId"]: logged_id(one["interrupt"].get("toolCallId") or "") for one in asked}
         answers = (execution.journal.started or {})["input"]["resume"]
-        return {as_sent(call_ids.get(one["interruptId"]) or "") for one in answers if not _says_no(one)}
+        return {as_sent(call_ids.get(one["interruptId"], "")) for one in answers if not _says_no(one)}
 
 
 def take_results(exported: list[Json], later: list[Json]) -> None:
