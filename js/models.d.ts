@@ -50,7 +50,8 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
 /**
  * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the model knows.
  * The call is found by its id if the library passes one, as in `charge(args, { toolCallId })`, or else by the name and the arguments.
- * After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Deny a call with `run.tool(id, () => "Denied.")`.
+ * After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need the id. The tool
+ * throws `not_approved` if that call is denied or its question is still open.
  * If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. If the tools still
  * cannot tell the calls apart, the run fails with `ambiguous_call`.
  * `fn` gets the library's further arguments after the step. The result passes through JSON, and an error becomes a `StepFailed`.
@@ -70,14 +71,18 @@ export declare function durableTool<Args = any, Result = unknown>(
   options: StepOptions,
 ): (args: Args, ...context: any[]) => Promise<Stored<Result> | string>;
 
-/** A conversation as the members of a request, for each API. The items have the form that the provider's SDK declares. A framework needs `questionFor`. */
+/** A conversation as the members of a request, for each API. The items have the form that the provider's SDK declares. */
 export interface Histories {
-  /** Chat Completions. */
+  /** Chat Completions. LangChain.js takes these messages, too. */
   openai: { messages: any[] };
   responses: { input: any[] };
   anthropic: { messages: any[]; system?: string };
   /** Google's SDK takes `systemInstruction` in `config`. */
   gemini: { contents: any[]; systemInstruction?: string };
+  /** The input of `run` in OpenAI Agents for JavaScript. */
+  "openai-agents": { input: any[] };
+  /** The first argument of `generate` and `stream`. It has no reasoning. */
+  mastra: { messages: any[] };
 }
 
 export interface HistoryOptions {
@@ -98,19 +103,9 @@ export interface HistoryOptions {
  * It is the export of the cluster, so each call has a result, and ids that the provider would reject are changed. A note replaces the
  * attachments that a provider has rejected, also if the agent has caught the error. An answer without text and calls is left out.
  * The calls of earlier runs have the results that this run has given them so far. `maxChars` does not count those.
+ * If the run's answer to a question is `false`, `{ approved: false }` or a cancel, that call gets the result `{"status":"denied"}`.
  *
  * @example
  * await anthropic.messages.create({ model, max_tokens: 1000, ...(await historyFor(run, "anthropic")) });
  */
 export declare function historyFor<Api extends keyof Histories>(run: RecordContext, api: Api, options?: HistoryOptions): Promise<Histories[Api]>;
-
-/**
- * Returns the user's question as a text, for a framework with its own form of messages. If a later request of the run has exactly
- * this text as a message, `durableFetch` puts the result of `historyFor` there, for the API and the model of that request.
- * The history has the question's attachments, too. Requests inside tools stay as they are, and one that is signed for AWS gets a 400.
- * Call it outside steps.
- *
- * @example
- * await agent.generate(await questionFor(run));
- */
-export declare function questionFor(run: RecordContext, options?: Omit<HistoryOptions, "model">): Promise<string>;

@@ -1,6 +1,5 @@
 // runlog for any library that calls a model with `fetch`. models.d.ts describes these names.
 export { createDurableFetch, durableFetch } from "./src/models/fetch.js";
 export { historyFor } from "./src/models/history.js";
-export { questionFor } from "./src/models/question.js";
 export { bindToRun } from "./src/models/queues.js";
 export { durableTool } from "./src/models/tools.js";

@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { cluster, mock, play } from "./stage.js";
-import { durableFetch, durableTool, historyFor, questionFor } from "@runlog/client/models";
+import { durableFetch, durableTool, historyFor } from "@runlog/client/models";
 import { crashTest } from "@runlog/client/testing";
 import { libraries } from "./libraries.js";
 import { apis, model } from "./loops.js";
 
 const question = () => ({ messages: [{ id: crypto.randomUUID(), role: "user", content: "Pay." }] });
 const answers = (decisions) => ({ resume: Object.entries(decisions).map(([interruptId, approved]) => ({ interruptId, status: "resolved", payload: { approved } })) });
-const resultsIn = async (run, api = "openai") => JSON.stringify(await historyFor(run, api, { model })).match(/paid \d|Denied|No result|was interrupted/g);
+const resultsIn = async (run, api = "openai") => JSON.stringify(await historyFor(run, api, { model })).match(/paid \d|denied|bank|is_error|No result|was interrupted/g);
 
 /** asking plays a run whose model makes some calls, and that asks about some of them. `amounts` has the euros of each id. */
 async function asking(amounts, { api = "openai", about = Object.keys(amounts), threadId = crypto.randomUUID() } = {}) {
@@ -28,20 +28,19 @@ for (const api of Object.keys(apis)) {
     const agent = async (run, stop) => {
       seen.push(await resultsIn(run, api));
       await run.step("pay", (step) => (step.text("I pay."), charge({ euros: 5 })));
-      await run.tool("a.1", () => "Denied.");
-      await charge({ euros: 5 }); // no call is left for this one
+      await assert.rejects(charge({ euros: 5 }), { code: "not_approved" });
       seen.push(await resultsIn(run, api));
       assert.doesNotMatch(JSON.stringify(await historyFor(run, api)), /I pay/);
       if (!run.takenOver) await stop();
     };
-    const { runId } = await next(agent, answers({ "a.1": false, "a.2": true })), before = ["No result", "No result"], after = ["Denied", "paid 5"];
-    assert.deepEqual([(await play(agent, { runId })).error, seen, effects], [undefined, [before, after, before, after], [5, 5]]);
+    const { runId } = await next(agent, answers({ "a.1": false, "a.2": true })), before = ["denied", "No result"], after = ["denied", "paid 5"];
+    assert.deepEqual([(await play(agent, { runId })).error, seen, effects], [undefined, [before, after, before, after], [5]]);
     assert.deepEqual((await next((run) => resultsIn(run, api))).result, after);
   });
 }
 
 for (const [what, about, input, args, context, wanted] of [
-  ["the approved call, with changed arguments", ["b"], answers({ b: true }), { euros: 3 }, {}, ["No result", "paid 3"]],
+  ["no approved call with other arguments", ["b"], answers({ b: true }), { euros: 3 }, {}, ["No result", "No result"]],
   ["the call with its id", ["b"], answers({ b: true }), { euros: 7 }, { toolCallId: "a" }, ["paid 7", "No result"]],
   ["the call with its arguments, if the question names none", ["ok"], answers({ ok: true }), { euros: 7, tip: 0 }, {}, ["No result", "paid 7"]],
   ["a call of the last answer, after a plain message", [], question(), { euros: 5 }, {}, ["paid 5", "No result"]],
@@ -70,13 +69,63 @@ it("a question can name a call by an id that is too long for the log", async () 
 it("a tool has its effect once if its run fails, and is retried or answered again", async () => {
   const { next, charge, effects } = await asking({ a: 5 }), seen = [];
   const agent = async (run) => {
-    seen.push([await charge({ euros: 3 }), ...(await resultsIn(run))]);
+    seen.push([await charge({ euros: 3 }, { toolCallId: "a" }), ...(await resultsIn(run))]);
     throw new Error("the provider is down");
   };
   const { runId } = await cluster.log.retry((await next(agent, answers({ a: true }))).runId);
   await play(agent, { runId });
   await next(agent, answers({ a: true }));
-  assert.deepEqual([seen, effects], [Array(3).fill(["paid 3", "paid 3"]), [3]]);
+  await next(agent); // a plain message
+  assert.deepEqual([seen, effects], [Array(4).fill(["paid 3", "paid 3"]), [3]]);
+});
+
+it("a tool does not run while its question is open", async () => {
+  const { next, charge, effects } = await asking({ a: 5, b: 7 });
+  await next((run) => run.step("chat", (step) => step.text("It is for pizza.")));
+  for (const input of [question(), answers({ b: true })]) assert.equal((await next(() => charge({ euros: 5 }), input)).error.code, "not_approved");
+  assert.deepEqual(effects, []);
+});
+
+it("the newest answer counts after a denial or a failure", async () => {
+  const { next } = await asking({ a: 5 }, { api: "anthropic" }), seen = [], keys = [];
+  const charge = durableTool("charge", (_, { key }) => (keys.push(key) === 1 ? assert.fail("bank") : "paid 5"));
+  for (const approved of [false, false, true, true, false]) {
+    await next(async (run) => {
+      if (approved) await charge({ euros: 5 });
+      seen.push(...(await resultsIn(run, "anthropic")));
+      throw new Error("the provider is down");
+    }, answers({ a: approved }));
+  }
+  assert.deepEqual([seen, keys], [["denied", "denied", "paid 5", "paid 5"], [keys[0], keys[0]]]);
+});
+
+it("an agent can answer a call by itself, and read histories in parallel", async () => {
+  const { next, charge } = await asking({ a: 5, b: 5, c: 7, d: 7 }, { about: ["c", "d"] });
+  const { result, error } = await next(async (run) => {
+    await run.step("own", (step) => Promise.all(["a", "c"].map((id) => step.tool(id, () => "paid 0"))));
+    await charge({ euros: 5 });
+    return Promise.all([resultsIn(run), resultsIn(run)]);
+  }, answers({ c: false, d: false }));
+  assert.deepEqual(result, Array(2).fill(["paid 0", "paid 5", "paid 0", "denied"]), error);
+});
+
+it("equal calls need their ids if an earlier run has begun one", async () => {
+  const { next, charge, effects } = await asking({ a: 5, b: 5 }), both = answers({ a: true, b: true });
+  await next(() => charge({ euros: 5 }).then(assert.fail), both);
+  assert.equal((await next(() => charge({ euros: 5 }), both)).error.code, "ambiguous_call");
+  await next(() => Promise.all(["a", "b"].map((toolCallId) => charge({ euros: 5 }, { toolCallId }))), both);
+  assert.deepEqual(effects, [5, 5]);
+});
+
+it("a limit keeps an earlier result short, and must have room for a message", async () => {
+  const { next, charge } = await asking({ a: 5, b: 7 });
+  await next((run) => run.tool("a", () => "long ".repeat(5000)), answers({ a: true }));
+  const { result, error } = await next(async (run) => {
+    await charge({ euros: 7 });
+    await assert.rejects(historyFor(run, "openai", { maxChars: 1000 }), /large enough/);
+    return JSON.stringify(await historyFor(run, "openai", { maxChars: 5000 }));
+  }, answers({ b: true }));
+  assert.match(result, /characters cut.*paid 7/, error);
 });
 
 it("the next history says that an approved tool was cut off", async () => {
@@ -93,9 +142,9 @@ it("an approval survives each crash, and a framework goes on after it", async ()
     const charge = durableTool("charge", ({ euros }, { key }) => (effect("charge", key), `paid ${euros}`));
     const answer = await libraries["OpenAI Agents"]({ ...where, charge });
     return async (run) => {
-      if (!run.input.resume) return run.interrupt("ok", { toolCallId: (await apis.responses.ask(where, true, await questionFor(run)))[0].call_id });
+      if (!run.input.resume) return run.interrupt("ok", { toolCallId: (await apis.responses.ask(where, true, "Pay."))[0].call_id });
       await charge({ euros: 5 });
-      texts.add(await answer("You sell pizza.", await questionFor(run)));
+      texts.add(await answer("You sell pizza.", (await historyFor(run, "openai-agents", { model })).input));
     };
   }, { input: question(), answer: () => true, timeoutMs: 150_000 });
   assert.deepEqual([...texts], ["It is paid 5"]);

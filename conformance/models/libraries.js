@@ -1,5 +1,5 @@
 // One agent in each library. Apart from `fetch` and the tool's function, this is each library's ordinary code.
-// Each gets { url, fetch, charge, stream }, and returns the function that answers a question.
+// Each gets { url, fetch, charge, stream }, and returns the function that answers a question, or the items of a history.
 import process from "node:process";
 import { z } from "zod";
 
@@ -17,17 +17,22 @@ export const clients = {
   google: async ({ url, fetch }) => new (await import("@google/genai")).GoogleGenAI({ apiKey, httpOptions: { baseUrl: url, fetch } }),
 };
 
+const messagesOf = (content) => (content[0].role ? content : [{ role: "user", content }]);
+
+/** The form in which each library takes a history. */
+export const historyForms = { openai: "openai", "@anthropic-ai/sdk": "anthropic", "@google/genai": "gemini", "OpenAI Agents": "openai-agents", "LangChain.js": "openai", Mastra: "mastra" };
+
 export const libraries = {
   async openai({ charge, stream, ...where }) {
     const client = await clients.openai(where);
     const tools = [{ type: "function", function: { name: "charge", description, parameters: schema, parse: JSON.parse, function: charge } }];
-    return (system, content) => client.chat.completions.runTools({ model, stream, tools, messages: [{ role: "system", content: system }, { role: "user", content }] }).finalContent();
+    return (system, content) => client.chat.completions.runTools({ model, stream, tools, messages: [{ role: "system", content: system }, ...messagesOf(content)] }).finalContent();
   },
 
   async "@anthropic-ai/sdk"({ charge, stream, ...where }) {
     const client = await clients.anthropic(where), { betaTool } = await import("@anthropic-ai/sdk/helpers/beta/json-schema");
     const tools = [betaTool({ name: "charge", description, inputSchema: schema, run: charge })];
-    return async (system, content) => (await client.beta.messages.toolRunner({ model, max_tokens: 1000, stream, system, tools, messages: [{ role: "user", content }] })).content.at(-1).text;
+    return async (system, content) => (await client.beta.messages.toolRunner({ model, max_tokens: 1000, stream, system, tools, messages: messagesOf(content) })).content.at(-1).text;
   },
 
   async "@google/genai"({ charge, stream, ...where }) {
@@ -61,7 +66,7 @@ export const libraries = {
     ChatOpenAI.prototype.getNumTokens = Object.getPrototypeOf(ChatOpenAI.prototype).getNumTokens = async () => 0; // it would download a tokenizer
     const chat = new ChatOpenAI({ model, apiKey, streaming: stream, maxRetries: 0, configuration: { baseURL: `${url}/v1`, fetch } });
     const tools = [tool(charge, { name: "charge", description, schema: parameters })];
-    return async (systemPrompt, content) => (await createAgent({ model: chat, systemPrompt, tools }).invoke({ messages: [{ role: "user", content }] })).messages.at(-1).text;
+    return async (systemPrompt, content) => (await createAgent({ model: chat, systemPrompt, tools }).invoke({ messages: messagesOf(content) })).messages.at(-1).text;
   },
 
   async Mastra({ charge, stream, url, fetch }) {

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { mock, play, said } from "./stage.js";
-import { createDurableFetch, durableFetch, durableTool, historyFor, questionFor } from "@runlog/client/models";
+import { createDurableFetch, durableFetch, durableTool, historyFor } from "@runlog/client/models";
 import { crashTest } from "@runlog/client/testing";
-import { apiKey, clients, libraries } from "./libraries.js";
+import { apiKey, clients, historyForms, libraries } from "./libraries.js";
 
 const calls = [{ name: "charge", args: { euros: 5 } }, { name: "charge", args: { euros: 7 } }];
 const turns = [{ reasoning: "Two items.", text: "I pay 🍕🍕🍕.", calls }, { text: "Paid: {results}" }];
@@ -29,19 +29,23 @@ for (const [name, create] of Object.entries(libraries)) {
       });
     }
 
-    it("gets the history through the text of the question", async () => {
-      const { url, requests } = mock.script({ turns: [{ reasoning: "Thought-{n}", calls: calls.slice(0, 1) }, { reasoning: "Thought-{n}", text: "Answer-{n}" }] });
+    it("takes the history", async () => {
+      const before = name === "OpenAI Agents" ? [{ type: "web_search_call", id: "ws_{n}", status: "completed", action: { type: "search", query: "pizza" } }] : [];
+      const { url, requests } = mock.script({ turns: [{ before, reasoning: "Thought-{n}", calls: calls.slice(0, 1) }, { reasoning: "Thought-{n}", text: "Answer-{n}" }] });
       const answer = await create({ url, fetch: durableFetch, stream: true, charge: durableTool("charge", () => "Paid-5") });
-      const picture = { type: "image", source: { type: "data", value: "PNG1", mimeType: "image/png" } };
-      const agent = async (run, stop) => (await answer("System-1", await questionFor(run)), run.takenOver || stop());
-      for (const messages of [[{ id: "s", role: "system", content: "System-2" }, { id: "1", role: "user", content: " Question-1\n" }], [{ id: "2", role: "user", content: [picture] }]]) {
-        const { runId } = await play(agent, { threadId: `text of ${name}`, input: { messages } });
-        assert.equal((await play(agent, { runId })).error, undefined);
+      const files = [["image", "PNG1", "image/png"], ["document", "PDF1", "application/pdf"]].map(([type, value, mimeType]) => ({ type, source: { type: "data", value, mimeType } }));
+      for (const [n, model] of ["m", "m", undefined].entries()) {
+        const agent = async (run, stop) => (await answer(system, Object.values(await historyFor(run, historyForms[name], { model }))[0]), run.takenOver || stop());
+        const messages = [{ id: `q${n}`, role: "user", content: [{ type: "text", text: `Question-${n}` }, ...(n === 0 ? files : [])] }];
+        const first = await play(agent, { threadId: `history of ${name}`, input: { messages } });
+        assert.notEqual(first.status, "failed", first.error);
+        assert.equal((await play(agent, { runId: first.runId })).error, undefined);
       }
-      const prompt = JSON.stringify(requests[2].body);
-      assert.deepEqual(prompt.match(/(Question|Thought|Paid|Answer)-\d|PNG1|so far/g), ["Question-1", "Thought-1", "Paid-5", ...(/^(openai|Lang)/.test(name) ? ["Answer-2", "Thought-2"] : ["Thought-2", "Answer-2"]), "PNG1"]);
-      for (const { body } of requests) assert.deepEqual(JSON.stringify(body).match(/System-\d/g), body.thread?.previous_message_id ? null : ["System-1", "System-2"]);
-      assert.equal(requests.length, 4);
+      const prompts = requests.map(({ body }) => JSON.stringify(body));
+      assert.equal(prompts.length, 6);
+      assert.equal(prompts[4].match(/(Question|Paid|Answer)-\d|PNG1|PDF1/g).join(" "), "Question-0 PNG1 PDF1 Paid-5 Answer-2 Question-1 Paid-5 Answer-4 Question-2");
+      if (/anthropic|google|Agents/.test(name)) assert.deepEqual(prompts[2].match(/Thought-\d/g), ["Thought-1", "Thought-2"]); // the others drop it
+      if (before.length > 0) assert.deepEqual(requests[2].body.input.slice(0, 5), requests[1].body.input);
     });
 
     it("survives each crash", async () => {
@@ -203,21 +207,6 @@ describe("the history", () => {
       assert.deepEqual([run.error, seen, said(run).at(-1), next.requests.length], [undefined, [wanted[api], wanted[api]], "assistant: You said: Again.", 1]);
     });
   }
-
-  it("takes the place of the question only if that is unchanged, outside tools, and not signed", async (t) => {
-    const warn = t.mock.method(console, "warn", () => {}), { url, requests } = mock.script(), cache_control = { type: "ephemeral" };
-    const ask = (content, headers) => durableFetch(`${url}/messages`, { method: "POST", headers, body: JSON.stringify({ model: "m", messages: [{ role: "user", content }] }) });
-    const { result } = await play(async (run) => {
-      const asked = await questionFor(run);
-      for (const content of [`Title for: ${asked}`, [{ ...text(asked), cache_control }]]) await ask(content);
-      await durableTool("expert", async () => (await ask(asked)).text())({});
-      await assert.rejects(run.step("ask", () => questionFor(run)), /outside steps/);
-      return (await ask(asked, { authorization: "AWS4-HMAC-SHA256" })).text();
-    }, { input: { messages: first } });
-    const [words, image] = wanted.anthropic.messages[0].content;
-    assert.deepEqual(requests.map(({ body }) => body.messages[0].content), ["Title for: This one.", [words, { ...image, cache_control }], "This one."]);
-    assert.match(`${warn.mock.calls.map((call) => call.arguments)} ${result}`, /gets no history.*signed for AWS/);
-  });
 
   /** Each adds an answer and the results of its calls to a history, and returns the number of calls. */
   const loops = {

@@ -110,7 +110,7 @@ const anthropic = {
     system: textIn(system),
     items: messages.flatMap(({ role, content }) => {
       const results = [content].flat().filter(({ type }) => type === "tool_result").map((block) => ({ result: textIn(block.content) }));
-      return role !== "user" ? [{}] : [...results, ...(textIn(content) || results.length === 0 ? [{ user: textIn(content) }] : [])];
+      return role !== "user" ? [{}] : [...results, ...(textIn(content) ? [{ user: textIn(content) }] : [])];
     }),
   }),
   answer({ before, reasoning, text, calls }, n, { model = "claude" }) {

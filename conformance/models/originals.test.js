@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { mock, play } from "./stage.js";
-import { durableFetch, historyFor, questionFor } from "@runlog/client/models";
+import { durableFetch, historyFor } from "@runlog/client/models";
 import { apis, loop, model } from "./loops.js";
 
 const { kept, rejected, addresses, signed } = JSON.parse(readFileSync(new URL("originals.json", import.meta.url), "utf8"));
@@ -32,15 +32,14 @@ for (const [name, api] of Object.entries(apis)) {
 
     for (const stream of [true, false]) {
       it(`gives the prompts of the SDK alone, ${stream ? "with" : "without"} a stream`, async () => {
-        const alone = mock.script({ turns }), durable = mock.script({ turns }), asking = mock.script({ turns }), prompt = [];
+        const alone = mock.script({ turns }), durable = mock.script({ turns }), prompt = [];
         for (const question of ["Two, please.", "Again.", "Again."]) {
           prompt.push(api.question(question));
           await loop(api, alone, false, prompt);
           await turn(`${name}-${stream}`, question, agentOf(durable, stream));
-          await turn(`${name}-${stream}-text`, question, async (run) => loop(api, { ...asking, fetch: durableFetch }, stream, [api.question(await questionFor(run))]));
         }
         assert.equal(alone.requests.length, 9);
-        for (const script of [durable, asking]) assert.deepEqual(promptsOf(script, api.list), promptsOf(alone, api.list));
+        assert.deepEqual(promptsOf(durable, api.list), promptsOf(alone, api.list));
       });
     }
 

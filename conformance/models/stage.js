@@ -9,8 +9,8 @@ import { startMock } from "./mock.js";
 // Some libraries call out by themselves. Such a request must fail the tests, and must not leave the machine.
 const { fetch } = globalThis, foreign = [];
 globalThis.fetch = (input, init) => {
-  const { hostname } = new URL(input.url ?? input);
-  return hostname === "127.0.0.1" ? fetch(input, init) : Promise.reject(new Error(`${foreign.push(hostname)} requests to other hosts`));
+  const { hostname, protocol } = new URL(input.url ?? input);
+  return hostname === "127.0.0.1" || protocol === "data:" ? fetch(input, init) : Promise.reject(new Error(`${foreign.push(hostname)} requests to other hosts`));
 };
 
 provideBinary();

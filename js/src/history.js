@@ -135,20 +135,6 @@ export async function readInput(nodes, hold) {
 }
 
 /**
- * readAnswers returns the `resume` of a run. Each answer gets the `toolCallId` of its question.
- * @param {Nodes} nodes
- * @param {import("./hold.js").Hold} hold
- * @returns {Promise<Array<Record<string, any>>>}
- */
-export async function readAnswers(nodes, hold) {
-  /** @type {Array<{ interruptId: string }>} */
-  const resume = (await readInput(nodes, hold))?.resume ?? [];
-  if (resume.length === 0) return [];
-  const { interrupts } = await readQuestion(nodes, hold);
-  return resume.map((answer) => ({ ...answer, toolCallId: interrupts.findLast(({ interruptId }) => interruptId === answer.interruptId)?.interrupt.toolCallId }));
-}
-
-/**
  * readMessages returns the messages up to the question of a run.
  * @param {Nodes} nodes
  * @param {import("./hold.js").Hold} hold

@@ -61,7 +61,6 @@ export const optionNames = /** @type {const} */ ({
   durability: ["attach", "offset"],
   createDurableFetch: ["fetch", "retry", "timeoutMs", "silent", "storeInstructions"],
   historyFor: ["maxChars", "thinking", "model"],
-  questionFor: ["maxChars", "thinking"],
 });
 
 /** @typedef {keyof typeof optionNames} Taker a function with options, or an option with members */

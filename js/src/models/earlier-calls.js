@@ -2,8 +2,10 @@
 import { shortIdOf } from "../call-ids.js";
 import { asSent } from "../history.js";
 import { workingAgents } from "../steps/agents.js";
+import { StepFailed } from "../steps/errors.js";
+import { resultEvent } from "../steps/events.js";
 import { escaped } from "../steps/scope.js";
-import { objectsIn, parsed } from "./format.js";
+import { objectsIn, parsed, textIn } from "./format.js";
 
 /**
  * @typedef {import("./format.js").Json} Json
@@ -12,15 +14,14 @@ import { objectsIn, parsed } from "./format.js";
  * @property {string} id in the conversation
  * @property {string} name
  * @property {unknown} args
- * @property {boolean} isApproved whether this run answers a question about it, and not with a no
- * @property {string} [place] the prefix of the scope in which its tool has begun. A new host can skip that scope
+ * @property {"denied" | "approved" | "pending" | "closed"} [question] about it. This run has the first two answers, another run has closed one
+ * @property {boolean} hasBegun in a run that did not finish. The step of its tool continues that work, or returns its result
+ * @property {boolean} isDue whether it is part of the last answer, or the run answers a question
+ * @property {boolean} hasDenial as its result
  */
 
 /** @type {WeakMap<Steps, Promise<EarlierCall[]>>} */
 const runs = new WeakMap();
-
-/** How an export begins the result of a call that has none. */
-const noResult = /^(No result of this|This call was inter)/;
 
 /**
  * earlierCallsOf returns the calls of earlier runs that a run may answer, those of the newest message first.
@@ -37,34 +38,59 @@ export function earlierCallsOf(steps) {
 async function readCalls(steps) {
   const context = workingAgents.get(steps);
   await steps.ready();
-  const { messages, answers } = await steps.question(context?.messages), resumes = answers.length > 0;
-  const answered = new Set(objectsIn(messages).map(({ toolCallId }) => toolCallId));
-  // If a question has opened again, its tool can have a result already. The same step then returns that.
-  const isOpen = (/** @type {Json} */ { id }) => (steps.earlier.callIds.has(id) ? resumes : !answered.has(id));
-  const agreeing = answers.filter(({ status, payload }) => status === "resolved" && (payload?.approved ?? payload) !== false);
-  const approved = await Promise.all(agreeing.map(({ toolCallId }) => shortIdOf(toolCallId) ?? asSent(toolCallId ?? "")));
-  const said = objectsIn(messages).filter(({ role }) => role === "assistant").slice(resumes ? 0 : -1).reverse();
-  const calls = said.flatMap(({ toolCalls }) => objectsIn(toolCalls)).filter(isOpen);
-  const begun = calls.length > 0 ? steps.past.records.flatMap(({ begin }) => begin ?? []) : [];
-  return calls.map(({ id, function: called }) => {
-    const step = `tool:${escaped(id)}#1`, place = begun.find((name) => `/${name}`.endsWith(`/${step}`))?.slice(0, -step.length);
-    return { id, name: called?.name, args: parsed(called?.arguments), isApproved: approved.includes(asSent(id)), place };
-  });
+  const history = context?.messages ? undefined : await steps.history(), messages = objectsIn((history ?? context)?.messages), begun = steps.earlier.callIds;
+  const isDenial = new Map(messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true]));
+  const made = messages.filter(({ role }) => role === "assistant").reverse().map(({ toolCalls }) => objectsIn(toolCalls));
+  const open = made.flat().filter(({ id }) => begun.has(id) || (isDenial.get(id) ?? true));
+  if (open.length === 0) return [];
+  const { interrupts, resume } = history ?? (await steps.history()), answers = objectsIn(resume), asked = await statesOf(interrupts, answers, made.flat());
+  for (const { begin = "" } of steps.past.records) {
+    for (const { id } of open) if (`/${begin}`.endsWith(`/tool:${escaped(id)}#1`)) steps.toolPlaces.set(id, begin.slice(0, begin.lastIndexOf("/") + 1));
+  }
+  return open.map((call) => ({
+    id: call.id, name: call.function?.name, args: parsed(call.function?.arguments),
+    question: /** @type {const} */ (["denied", "approved", "pending", "closed"]).find((state) => asked.some((one) => one.call === call && one.state === state)),
+    hasBegun: begun.has(call.id), isDue: answers.length > 0 || made[0].includes(call), hasDenial: isDenial.get(call.id) ?? false,
+  }));
 }
 
 /**
- * endOfResults returns up to where the log has the results that a run has given to earlier calls so far, if it can have given any.
- * That is a step, because a new host would also find the results that have come later.
+ * statesOf returns the call and the state of each question of the branch.
+ * @param {import("../questions.js").Asked[]} interrupts
+ * @param {Json[]} answers of this run
+ * @param {Json[]} calls the newest first, because a provider can use an id again
+ */
+function statesOf(interrupts, answers, calls) {
+  const newest = new Map(interrupts.map((asked) => [asked.interruptId, asked]));
+  return Promise.all(interrupts.map(async (asked) => {
+    const { toolCallId } = asked.interrupt, id = (await shortIdOf(toolCallId)) ?? toolCallId;
+    const answer = answers.find(({ interruptId }) => newest.get(interruptId) === asked);
+    const isYes = answer?.status === "resolved" && (answer.payload?.approved ?? answer.payload) !== false;
+    const unanswered = ["pending", "expired"].includes(asked.status) ? "pending" : "closed";
+    return { call: calls.find((call) => call.id === id || asSent(call.id) === id), state: isYes ? "approved" : answer ? "denied" : unanswered };
+  }));
+}
+
+/**
+ * settleCalls gives the denied calls their results. If the run can have given any result to an earlier call, it returns up to where
+ * the log has them. That is a step, because a new host would also find the results that have come later.
  * @param {Steps} steps
  * @param {import("../steps/scope.js").Scope} scope
  * @returns {Promise<import("../history.js").Position | undefined>}
  */
-export async function endOfResults(steps, scope) {
-  if ((await earlierCallsOf(steps)).length + steps.earlier.results.length > 0) return scope.step("history:results", () => steps.position());
+export async function settleCalls(steps, scope) {
+  const calls = await earlierCallsOf(steps);
+  for (const call of calls.filter(({ question, hasBegun }) => question === "denied" && !hasBegun)) {
+    const events = call.hasDenial || steps.toolPlaces.has(call.id) ? [] : [resultEvent(call.id, { status: "denied" }, { denied: true })];
+    await scope.step(`denial:${call.id}`, (attempt) => attempt.emit(...events))
+      .catch((error) => error instanceof StepFailed || Promise.reject(error)); // the log refuses it only if the call has a result
+    call.hasDenial = true;
+  }
+  if (calls.some(({ isDue, hasBegun }) => isDue || hasBegun)) return scope.step("history:results", () => steps.position());
 }
 
 /**
- * takeResults gives the calls of an export the results that only a later export has.
+ * takeResults gives the calls of an export the results of a later, whole export. Results that were only shortened stay.
  * @param {Json[]} exported
  * @param {Json[]} later
  */
@@ -72,5 +98,10 @@ export function takeResults(exported, later) {
   const idOf = (/** @type {Json} */ result) => result.tool_call_id ?? result.tool_use_id;
   const resultsIn = (/** @type {Json[]} */ messages) => messages.flatMap((message) => [message, ...objectsIn(message.content)]).filter(idOf);
   const results = new Map(resultsIn(later).map((result) => [idOf(result), result]));
-  for (const result of resultsIn(exported)) if (noResult.test(result.content)) Object.assign(result, results.get(idOf(result)));
+  for (const result of resultsIn(exported)) {
+    const newer = results.get(idOf(result)), [start, rest] = textIn(result.content).split(/ \[… \d+ characters cut\]/);
+    if (!newer || (rest !== undefined && textIn(newer.content).startsWith(start))) continue;
+    delete result.is_error;
+    Object.assign(result, newer);
+  }
 }

@@ -7,9 +7,8 @@ import { warnOnce } from "../warnings.js";
 import { bindAdvice, mistake, tooLate } from "./failure.js";
 import { ModelCall } from "./model-call.js";
 import { isOfOtherRun, warnOutsideRuns } from "./owner.js";
-import { withHistory } from "./question.js";
 import { followQueues } from "./queues.js";
-import { addressOf, isSigned, readRequest, replacing } from "./request.js";
+import { addressOf, readRequest } from "./request.js";
 import { withoutStaleThinking } from "./thinking.js";
 
 const defaultRetry = { attempts: 5, delayMs: 500 };
@@ -42,9 +41,7 @@ export function createDurableFetch(options) {
     followQueues(); // the agent can have imported one
     if (steps.isClosed && !scope.isStopped) return tooLate(scope);
     if (await isOfOtherRun(caller, request)) return mistake(`a queue that runs share seems to have sent this request in the context of another run. ${bindAdvice}`);
-    const whole = await withHistory(caller, request);
-    if (whole !== request.body && isSigned(request)) return mistake("questionFor cannot change a request that is signed for AWS. Use historyFor");
-    const body = isSigned(request) ? whole : await withoutStaleThinking(steps, whole), changes = replacing(request, body);
+    const { body, changes } = await withoutStaleThinking(steps, request);
     return new ModelCall(caller, { ...request, body }, (signal) => send({ ...init, ...changes, signal }), settings).start();
   };
 }

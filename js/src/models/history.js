@@ -3,8 +3,9 @@ import { filesOf, withNotes } from "../attachments.js";
 import { checkOptions } from "../option-names.js";
 import { flagOf, wrong } from "../options.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
-import { endOfResults, takeResults } from "./earlier-calls.js";
+import { settleCalls, takeResults } from "./earlier-calls.js";
 import { textIn } from "./format.js";
+import { frameworks } from "./frameworks.js";
 import { withOriginals } from "./originals.js";
 import { promptForms } from "./prompt-forms.js";
 import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
@@ -24,45 +25,28 @@ const forms = {
 
 /** @type {typeof import("../../models.js").historyFor} */
 export async function historyFor(run, api, options) {
-  const scope = scopeOf(run), { model, ...limits } = checkOptions("historyFor", options);
-  if (!Object.hasOwn(forms, api)) throw wrong("the second argument of historyFor", '"openai", "responses", "anthropic" or "gemini"', api);
-  if (model !== undefined && (typeof model !== "string" || model === "")) throw wrong("model", "the name of a model", model);
-  return (await historyReader(scope, run, limits))(api, model);
-}
-
-/** @param {any} run @returns {Promise<Json[]>} */
-export const conversationOf = async (run) => run.messages ?? (await run.history()).messages;
-
-/**
- * historyReader returns the function that reads the history as it is now.
- * @param {import("../steps/scope.js").Scope} scope
- * @param {any} run
- * @param {import("../../models.js").HistoryOptions} options
- * @returns {Promise<(api: string, model?: string) => Promise<any>>}
- */
-export async function historyReader(scope, run, { maxChars = mostChars, thinking }) {
+  if (Object.hasOwn(frameworks, api)) return frameworks[api].convert(await historyFor(run, /** @type {any} */ (frameworks[api].api), options));
+  const scope = scopeOf(run), { maxChars = mostChars, thinking, model } = checkOptions("historyFor", options);
+  if (!Object.hasOwn(forms, api)) throw wrong("the second argument of historyFor", '"openai", "responses", "anthropic", "gemini", "openai-agents" or "mastra"', api);
   if (!Number.isInteger(maxChars) || maxChars < minChars || maxChars > mostChars) throw wrong("maxChars", `a whole number from ${minChars} to ${mostChars}`, maxChars);
+  if (model !== undefined && (typeof model !== "string" || model === "")) throw wrong("model", "the name of a model", model);
   const withThinking = flagOf("thinking", thinking ?? true) ?? false;
   await scope.ready();
-  const end = await endOfResults(run[stepsMember], scope);
-  return (api, model) => readHistory(run, api, { model, maxChars, withThinking, end });
-}
-
-/**
- * @param {any} run
- * @param {string} api
- * @param {{ model?: string, maxChars: number, withThinking: boolean, end?: import("../history.js").Position }} settings
- */
-async function readHistory(run, api, { model, maxChars, withThinking, end }) {
-  const steps = run[stepsMember], format = api === "anthropic" ? api : "openai", exported = await steps.exported(format, maxChars);
+  const steps = /** @type {any} */ (run)[stepsMember], end = await settleCalls(steps, scope);
+  const format = api === "anthropic" ? api : "openai", exported = await steps.exported(format, maxChars);
+  if (exported.omitted > 0 && exported.messages.every((/** @type {Json} */ { role }) => role === "system" || role === "developer")) {
+    throw wrong("maxChars", "large enough for the newest message", maxChars);
+  }
   if (end) takeResults(exported.messages, (await steps.exported(format, mostChars, end)).messages);
+  /** @type {() => Promise<Json[]>} */
+  const conversationOf = async () => /** @type {any} */ (run).messages ?? (await run.history()).messages;
   if (exported.messages.some((/** @type {Json} */ message) => filesOf(message).length > 0)) {
-    const messages = await conversationOf(run);
+    const messages = await conversationOf();
     exported.messages = withNotes(exported.messages, messages, await steps.rejected(messages), true);
   }
   const history = forms[api](exported), form = promptForms[api];
   if (model) {
-    const conversation = await conversationOf(run);
+    const conversation = await conversationOf();
     history[form.list] = await steps.keep(() => withOriginals(history[form.list], { form, model, conversation, earlier: steps.earlierRecords }));
   }
   if (api === "anthropic" && hasThinking(history.messages)) {
@@ -70,7 +54,7 @@ async function readHistory(run, api, { model, maxChars, withThinking, end }) {
     if (conversation && (await isAsSigned(history.messages, conversation))) expectThinking(steps, history.messages, conversation);
     else history.messages = withoutThinking(history.messages);
   }
-  return history;
+  return /** @type {any} */ (history);
 }
 
 /** itemsOf returns a message as input of the Responses API. @param {Json} message @returns {Json[]} */

@@ -55,22 +55,6 @@ export async function readRequest(input, init) {
   return { request: { format, url, body, model, text, streams, isList, headers: new Headers(init?.headers ?? input.headers), signal: init?.signal ?? input.signal }, init: again };
 }
 
-/** isSigned reports whether a signature covers the body. @param {ModelRequest} request */
-export const isSigned = ({ headers }) => headers.get("authorization")?.startsWith("AWS4-");
-
-/**
- * replacing returns what `fetch` needs to send a request with another body.
- * @param {ModelRequest} request
- * @param {import("./format.js").Json} body
- * @returns {RequestInit}
- */
-export function replacing(request, body) {
-  if (body === request.body) return {};
-  const headers = new Headers(request.headers);
-  headers.delete("content-length");
-  return { headers, body: JSON.stringify(body) };
-}
-
 /**
  * withoutKeys returns a text without the credentials of a request. Errors of providers and of `fetch` can quote them.
  * @param {string} text

@@ -152,14 +152,17 @@ export function expectStale(steps, { content }) {
 /**
  * withoutStaleThinking drops all thinking of earlier runs and hosts if some was signed with another system prompt or other tools.
  * @param {object} steps
- * @param {Json} body of a request
+ * @param {import("./request.js").ModelRequest} request
+ * @returns {Promise<{ body: Json, changes?: RequestInit }>}
  */
-export async function withoutStaleThinking(steps, body) {
+export async function withoutStaleThinking(steps, { body, headers: given }) {
   const setups = histories.get(steps);
-  if (!setups) return body;
+  if (!setups || given.get("authorization")?.startsWith("AWS4-")) return { body }; // that signature covers the body
   const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data), setup = await setupOf(body);
-  if (blocksOf(body.messages).filter(isEarlier).every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)) return body;
-  return { ...body, messages: without(body.messages, isEarlier) };
+  if (blocksOf(body.messages).filter(isEarlier).every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)) return { body };
+  const fresh = { ...body, messages: without(body.messages, isEarlier) }, headers = new Headers(given);
+  headers.delete("content-length");
+  return { body: fresh, changes: { headers, body: JSON.stringify(fresh) } };
 }
 
 /**

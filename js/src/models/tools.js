@@ -1,6 +1,7 @@
 // Tools of libraries that know nothing of runlog. Not all of them tell a tool the id of its call.
 import { shortIdOf } from "../call-ids.js";
 import { digest } from "../digest.js";
+import { RunlogError } from "../error.js";
 import { asSent } from "../history.js";
 import { pause } from "../pause.js";
 import { stepOptionsOf, workOf } from "../steps/arguments.js";
@@ -127,8 +128,8 @@ function takeCall({ steps, scope }, name, args, id) {
 }
 
 /**
- * takeEarlierCall returns the call of an earlier run that a tool answers. A program can also call a tool by itself. So a call needs
- * its id, its arguments or an approval, with which a person can change the arguments.
+ * takeEarlierCall returns the call of an earlier run that a tool answers. A program can also call a tool by itself, so the id or all
+ * arguments must fit. It throws if the call lacks its approval, because the run that gets one would have the effect again.
  * @param {NonNullable<ReturnType<typeof callerOf>>} caller
  * @param {string} name
  * @param {unknown} given
@@ -137,14 +138,38 @@ function takeCall({ steps, scope }, name, args, id) {
 async function takeEarlierCall({ steps, scope }, name, given, sentId) {
   if (isInTool(scope) || scope.isStopped || steps.isClosed) return undefined;
   const calls = await earlierCallsOf(steps), id = (await shortIdOf(sentId)) ?? sentId, { begun } = callsOf(scope);
-  const free = calls.filter((call) => (call.place ?? scope.prefix) === scope.prefix && !begun.has(call.id) && scope.countOf(`tool:${call.id}`) === 0);
-  const fitting = free.filter((call) => call.name === name && (call.isApproved || agreement(call.args, argumentsOf(given)) === agreement(call.args, call.args)));
-  const best = bestFor(given, fitting), withId = calls.find((call) => call.id === id || asSent(call.id) === id);
-  const call = withId ? free.find((other) => other === withId) : (best.find(({ isApproved }) => isApproved) ?? best.at(0));
+  const free = calls.filter((call) => (steps.toolPlaces.get(call.id) ?? scope.prefix) === scope.prefix && !begun.has(call.id) && scope.countOf(`tool:${call.id}`) === 0);
+  const withId = calls.find((call) => call.id === id || asSent(call.id) === id);
+  const [call, ...others] = withId ? free.filter((other) => other === withId) : likeliest(free.filter((other) => other.name === name), given);
   if (!call) return undefined;
-  call.place = scope.prefix;
+  if (others.some(({ hasBegun }) => hasBegun !== call.hasBegun)) {
+    throw failRun(scope, "ambiguous_call", `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`);
+  }
+  if (!call.hasBegun && (call.question === "denied" || call.question === "pending")) {
+    throw new RunlogError("not_approved", `The call ${call.id} of ${name} is ${call.question}. Call its tool only in the run that has the approval.`);
+  }
+  steps.toolPlaces.set(call.id, scope.prefix);
   begun.add(call.id);
   return { id: call.id, isSilent: false };
+}
+
+/**
+ * likeliest returns the earlier calls that fit equally well to the arguments of a tool.
+ * @param {import("./earlier-calls.js").EarlierCall[]} calls
+ * @param {unknown} given
+ */
+function likeliest(calls, given) {
+  const fitting = calls.filter(({ args }) => agreement(args, argumentsOf(given)) === agreement(args, args));
+  const groups = [
+    fitting.filter(({ question }) => question === "approved"),
+    fitting.filter(({ question, isDue, hasBegun }) => !question && (isDue || hasBegun)),
+    fitting.filter(({ question }) => question === "denied" || question === "pending"),
+  ];
+  const best = bestFor(given, groups.find(({ length }) => length > 0) ?? []);
+  if (best.length === 0 && calls.some(({ question }) => question === "approved")) {
+    warnOnce("a tool has other arguments than its approved call, so that call gets no result. To answer it, pass { toolCallId } after the arguments");
+  }
+  return best;
 }
 
 /** @param {unknown} given */

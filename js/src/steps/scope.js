@@ -216,6 +216,7 @@ export class Scope {
    * @returns {Promise<T>}
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, ...options } = {}) {
+    this.#steps.toolPlaces.set(callId, this.prefix);
     return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata }, ...options });
   }
 

@@ -2,7 +2,7 @@ import { readRejected } from "../attachments.js";
 import { Clock } from "../clock.js";
 import { EarlierRecords } from "../earlier-records.js";
 import { RunlogError, hasCode } from "../error.js";
-import { readAnswers, readExport, readInput, readMessages } from "../history.js";
+import { readExport, readInput, readQuestion } from "../history.js";
 import { jobsLevel, retriesLevel } from "../level.js";
 import { runPath } from "../nodes.js";
 import { checkOptions, warnOfOptions } from "../option-names.js";
@@ -69,6 +69,8 @@ export class Steps {
   #unfollow;
   /** What the caller of the run gets in place of the result of a framework. @type {WeakMap<object, () => unknown>} */
   answers = new WeakMap();
+  /** The prefix of the scope in which the tool of a call was called, by the id of the call. @type {Map<string, string>} */
+  toolPlaces = new Map();
 
   /**
    * @param {import("../nodes.js").Nodes} nodes
@@ -151,10 +153,10 @@ export class Steps {
     return this.keep(() => readExport(this.#nodes, this.#hold, format, maxChars, end));
   }
 
-  /** question returns the messages and the answers with which the run has begun. @param {unknown} [messages] if the caller has them */
-  async question(messages) {
-    const answers = this.#journal.mayAnswer ? await readAnswers(this.#nodes, this.#hold) : [];
-    return { messages: messages ?? (await readMessages(this.#nodes, this.#hold)), answers };
+  /** history returns the messages, the questions and the answers with which the run has begun, as the log has them. */
+  async history() {
+    const history = await readQuestion(this.#nodes, this.#hold);
+    return { ...history, resume: history.interrupts.length > 0 ? (await readInput(this.#nodes, this.#hold))?.resume : [] };
   }
 
   /** position returns the present end of the run's log. @returns {Promise<import("../history.js").Position>} */

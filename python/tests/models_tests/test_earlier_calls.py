@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 from libraries import FORMATS, Providers, call
-from test_originals import ask, user_message
+from test_originals import ask, question_for
 
 import ledger
 import runlog
-from runlog.models import durable_tool, history_for
+from runlog.models import durable_tool, history_for, tool_key
 from stage import Stage
 
 
@@ -29,7 +29,7 @@ def answers(decisions: dict[str, bool]) -> dict[str, Any]:
 
 async def results_in(run: runlog.Run, format: str = "openai") -> list[str]:
     return re.findall(
-        r"paid \d|Denied|No result|was interrupted", json.dumps(await history_for(run, format, model="m"))
+        r"paid \d|denied|bank|is_error|No result|was interrupted", json.dumps(await history_for(run, format, model="m"))
     )
 
 
@@ -38,7 +38,7 @@ def asking(providers: Providers, amounts: dict[str, int], about: Iterable[str], 
     model = providers.model({"calls": [call("charge", euros=euros) | {"id": id} for id, euros in amounts.items()]})
 
     async def agent(run: runlog.Run) -> None:
-        await ask(model, format, [user_message(format, "Pay.")], stream=True)
+        await ask(model, format, [question_for(format, "Pay.")], stream=True)
         for id in about:
             run.interrupt(id[:3], tool_call_id=id if id in amounts else None)
 
@@ -57,8 +57,8 @@ async def test_a_history_has_the_results_so_far_on_each_host(stage: Stage, provi
     async def agent(run: runlog.Run) -> None:
         seen.append(await results_in(run, format))
         await run.step("pay", pay)
-        await run.tool("a.1", lambda _: "Denied.")
-        await charge(5)  # no call is left for this one
+        with pytest.raises(runlog.RunlogError, match="is denied"):
+            await charge(5)
         seen.append(await results_in(run, format))
         assert "I pay" not in str(await history_for(run, format))
         if not run.taken_over:
@@ -67,15 +67,15 @@ async def test_a_history_has_the_results_so_far_on_each_host(stage: Stage, provi
 
     await stage.release_at(agent, run_id := await stage.ask(answers({"a.1": False, "a.2": True})), "done")
     await stage.take(agent, run_id)
-    assert seen == [["No result", "No result"], ["Denied", "paid 5"]] * 2
-    assert ledger.entries() == ["paid 5", "paid 5", "done"]
-    assert (await stage.turn(results_in)).result == ["Denied", "paid 5"]
+    assert seen == [["denied", "No result"], ["denied", "paid 5"]] * 2
+    assert ledger.entries() == ["paid 5", "done"]
+    assert (await stage.turn(results_in)).result == ["denied", "paid 5"]
 
 
 @pytest.mark.parametrize(
     ("about", "arguments", "wanted"),
     [
-        (["b"], {"euros": 3}, ["No result", "paid 3"]),
+        (["b"], {"euros": 3}, ["No result", "No result"]),
         (["b"], {"euros": 7, "tool_call_id": "a"}, ["paid 7", "No result"]),
         (["ok"], {"euros": 7, "tip": 0}, ["No result", "paid 7"]),
         ([], {"euros": 5}, ["paid 5", "No result"]),
@@ -109,10 +109,82 @@ async def test_one_effect_if_the_run_is_retried_or_answered_again(stage: Stage, 
     seen = []
 
     async def agent(run: runlog.Run) -> None:
-        seen.append([await charge(3), *await results_in(run)])
+        seen.append([await charge(3, tool_call_id="a"), *await results_in(run)])
         raise RuntimeError("the provider is down")
 
     await stage.take(agent, run_id := await stage.ask(answers({"a": True})), "failed")
     await stage.take(agent, await stage.log.retry(run_id), "failed")
     await stage.turn(agent, answers({"a": True}), "failed")
-    assert (seen, ledger.entries()) == ([["paid 3", "paid 3"]] * 3, ["paid 3"])
+    await stage.turn(agent, "Yes", "failed")
+    assert (seen, ledger.entries()) == ([["paid 3", "paid 3"]] * 4, ["paid 3"])
+
+
+async def test_no_effect_while_the_question_is_open(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 5, "b": 7}, "ab"), status="waiting")
+    await stage.turn(lambda run: run.step("chat", lambda step: step.text("It is for pizza.")))
+    for input in ("Yes", answers({"b": True})):
+        assert (await stage.turn(lambda _: charge(5), input, "failed")).error.code == "not_approved"
+    assert ledger.entries() == []
+
+
+async def test_the_newest_answer_counts_after_a_denial_or_a_failure(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
+    seen, keys = [], []
+
+    @durable_tool(name="charge")
+    async def flaky(euros: int) -> str:
+        keys.append(tool_key())
+        assert len(keys) > 1, "bank"
+        return f"paid {euros}"
+
+    async def agent(run: runlog.Run) -> None:
+        if run.input["resume"][0]["payload"]["approved"]:
+            await flaky(5)
+        seen.extend(await results_in(run, "anthropic"))
+        raise RuntimeError("the provider is down")
+
+    for approved in (False, False, True, True, False):
+        await stage.turn(agent, answers({"a": approved}), "failed")
+    assert (seen, keys) == (["denied", "denied", "paid 5", "paid 5"], keys[:1] * 2)
+
+
+async def test_results_of_the_agent_and_parallel_histories(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 5, "b": 5, "c": 7, "d": 7}, "cd"), status="waiting")
+
+    async def agent(run: runlog.Run) -> Any:
+        await charge(1)
+        await run.step("own", lambda _: run.tool("a", lambda _: "paid 0"))
+        await run.tool("c", lambda _: "paid 0")
+        await charge(5)
+        return await asyncio.gather(results_in(run), results_in(run))
+
+    outcome = await stage.turn(agent, answers({"c": False, "d": False}))
+    assert outcome.result == [["paid 0", "paid 5", "paid 0", "denied"]] * 2
+
+
+async def test_equal_calls_need_ids_if_one_has_begun(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 5, "b": 5}, "ab"), status="waiting")
+
+    async def failing(_: runlog.Run) -> None:
+        raise RuntimeError(await charge(5))
+
+    async def exact(_: runlog.Run) -> None:
+        await asyncio.gather(*(charge(5, tool_call_id=id) for id in "ab"))
+
+    await stage.turn(failing, both := answers({"a": True, "b": True}), "failed")
+    assert (await stage.turn(failing, both, "failed")).error.code == "ambiguous_call"
+    await stage.turn(exact, both)
+    assert ledger.entries() == ["paid 5", "paid 5"]
+
+
+async def test_a_limit_keeps_an_earlier_result_short(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 5, "b": 7}, "ab"), status="waiting")
+    await stage.turn(lambda run: run.tool("a", lambda _: "long " * 5000), answers({"a": True}))
+
+    async def agent(run: runlog.Run) -> None:
+        await charge(7)
+        with pytest.raises(ValueError, match="large enough"):
+            await history_for(run, "openai", max_chars=1000)
+        assert re.search(r"characters cut.*paid 7", str(await history_for(run, "openai", max_chars=5000)))
+
+    await stage.turn(agent, answers({"b": True}))

@@ -10,7 +10,7 @@ import pytest
 from libraries import FORMATS, Model, Providers, call
 
 import runlog
-from runlog.models import durable_tool, history_for, question_for
+from runlog.models import durable_tool, history_for
 from stage import Stage, question
 
 CASES = json.loads((Path(__file__).parents[3] / "conformance/models/originals.json").read_text())
@@ -28,7 +28,7 @@ def turns_of(format: str) -> list[dict[str, Any]]:
     return [first, {"reasoning": "More, {n}.", "calls": CALLS}, {"reasoning": "Over, {n}.", "text": "Done."}]
 
 
-def user_message(format: str, text: str) -> dict[str, Any]:
+def question_for(format: str, text: str) -> dict[str, Any]:
     forms = {"anthropic": {"content": [{"type": "text", "text": text}]}, "gemini": {"parts": [{"text": text}]}}
     return {"role": "user", **forms.get(format, {"content": text})}
 
@@ -106,18 +106,12 @@ def prompts_of(model: Model, format: str) -> list[Any]:
 @pytest.mark.parametrize("format", FORMATS)
 async def test_the_prompts_of_the_sdk_alone(stage: Stage, providers: Providers, format: str, stream: bool) -> None:
     alone, durable, prompt = providers.model(*turns_of(format), durable=False), providers.model(*turns_of(format)), []
-    asking = providers.model(*turns_of(format))
-
-    async def with_text(run: runlog.Run) -> None:
-        await loop(asking, format, [user_message(format, await question_for(run))], stream)
-
     for text in ("Two, please.", "Again.", "Again."):
-        prompt.append(user_message(format, text))
+        prompt.append(question_for(format, text))
         await loop(alone, format, prompt, stream=False)
         await stage.turn(agent_of(durable, format, stream), text)
-        await stage.take(with_text, await stage.ask(text, thread_id=f"{stage.thread_id}:text"))
     assert len(alone.requests()) == 9
-    assert prompts_of(durable, format) == prompts_of(alone, format) == prompts_of(asking, format)
+    assert prompts_of(durable, format) == prompts_of(alone, format)
 
 
 @pytest.mark.parametrize("format", FORMATS)
@@ -147,7 +141,7 @@ async def test_what_a_provider_would_reject(stage: Stage, providers: Providers, 
     model, format = providers.model({"text": "Done."} | case["turn"]), case["api"]
 
     async def agent(_: runlog.Run) -> None:
-        await ask(model, format, [user_message(format, "Go.")], stream=False)
+        await ask(model, format, [question_for(format, "Go.")], stream=False)
 
     await stage.turn(agent, "Go.")
     history = json.dumps((await stage.turn(lambda run: history_for(run, format, model="m"))).result)

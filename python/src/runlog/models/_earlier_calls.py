@@ -1,18 +1,23 @@
 """A run can end before the tool of a call has run, usually to ask for an approval. A later run gives the result."""
 
 import asyncio
+import re
+from contextlib import suppress
 from typing import NamedTuple
 
 from .._call_ids import as_sent, logged_id
 from .._cluster._history import read_questions_before
 from .._cluster._nodes import run_path
-from .._events import Json
+from .._errors import StepFailed
+from .._events import Json, result_event
 from .._step import Step
 from .._steps._execution import Execution
 from .._steps._function_task import perform
-from ._wire import objects_in
+from .._steps._scopes import escape
+from ._wire import objects_in, texts_of
 
-_NO_RESULT = ("No result of this", "This call was inter")  # how an export begins the result of a call that has none
+_STATES = ("denied", "approved", "pending", "closed")  # of a question. If a call has several, the first state counts
+_CUT = re.compile(r" \[… \d+ characters cut\]")
 
 
 class EarlierCall(NamedTuple):
@@ -21,8 +26,17 @@ class EarlierCall(NamedTuple):
     id: str
     name: str
     arguments: str
-    is_approved: bool
-    """Whether this run answers a question about it, and not with a no."""
+    question: str | None
+    """The state of the question about it. This run has denied or approved it, or another run has closed it."""
+    has_begun: bool
+    """In a run that did not finish. The step of its tool continues that work, or returns its result."""
+    is_due: bool
+    """Whether it is part of the last answer, or the run answers a question."""
+
+    @property
+    def step(self) -> str:
+        """The name of the step of its tool."""
+        return f"tool:{escape(self.id)}"
 
 
 class EarlierCalls:
@@ -46,48 +60,67 @@ class EarlierCalls:
                 self._calls = await self._read()
             return self._calls
 
-    async def end_of_results(self) -> Json | None:
-        """Returns up to where the log has the results that the run has given them so far, if it can have given any.
+    async def settle(self) -> Json | None:
+        """Gives the denied calls their results. If the run can have given any, it returns up to where the log has them.
 
         That is a step, because a new host would also find the results that have come later.
         """
-        execution, run_id = self._execution, self._execution.hold.run_id
+        execution, run_id, calls = self._execution, self._execution.hold.run_id, await self.all()
+        for call in calls:
+            if call.question == "denied" and not call.has_begun:
+                await self._deny(call.id)
 
         async def position(_: Step) -> Json:
             return {"runId": run_id, "at": (await execution.nodes.read(run_path(run_id)))["tail"]}
 
-        can_have_any = await self.all() or any(tool.result for tool in execution.journal.earlier.tools)
+        can_have_any = any(call.is_due or call.has_begun for call in calls)
         return await perform(execution, "history:results", position) if can_have_any else None
+
+    async def _deny(self, call_id: str) -> None:
+        execution = self._execution
+
+        async def deny(step: Step) -> None:
+            if call_id not in execution.calls and call_id not in execution.begun_calls:
+                step.emit(result_event(call_id, '{"status":"denied"}', {"denied": True}))
+
+        with suppress(StepFailed):  # the log refuses it only if the call has a result
+            await perform(execution, escape(f"denial:{call_id}"), deny)
 
     async def _read(self) -> list[EarlierCall]:
         journal, messages = self._execution.journal, objects_in(self._execution.branch["messages"])
-        answered, begun = {one.get("toolCallId") for one in messages}, {tool.call_id for tool in journal.earlier.tools}
-        # If a question has opened again, its tool can have a result already. The same step then returns that.
-        closed = answered - begun if journal.has_answers else answered | begun
-        said = [one for one in reversed(messages) if one.get("role") == "assistant"]
-        made = [objects_in(one.get("toolCalls")) for one in (said if journal.has_answers else said[:1])]
-        calls = {one.get("id", ""): one.get("function") or {} for some in made for one in some}
-        approved = await self._read_approved() if journal.has_answers and calls.keys() - closed else set()
-        return [
-            EarlierCall(id, called.get("name", ""), called.get("arguments", ""), as_sent(id) in approved)
-            for id, called in calls.items()
-            if id not in closed
-        ]
+        answered = {one.get("toolCallId") for one in messages if not (one.get("metadata") or {}).get("denied")}
+        begun = {tool.call_id for tool in journal.earlier.tools}
+        said = enumerate(one for one in reversed(messages) if one.get("role") == "assistant")
+        made = {call.get("id", ""): (age, call) for age, one in said for call in objects_in(one.get("toolCalls"))}
+        unanswered = [id for id in made if id in begun or id not in answered]
+        asked, calls = await self._read_questions([*made]) if unanswered else set(), []
+        for id in unanswered:
+            age, call = made[id]
+            name, arguments = ((call.get("function") or {}).get(member, "") for member in ("name", "arguments"))
+            question = next((state for state in _STATES if (id, state) in asked), None)
+            calls.append(EarlierCall(id, name, arguments, question, id in begun, journal.has_answers or age == 0))
+        return calls
 
-    async def _read_approved(self) -> set[str]:
-        execution, hold = self._execution, self._execution.hold
-        asked = await read_questions_before(execution.nodes, hold.thread_id, hold.first_run_id)
-        call_ids = {one["interruptId"]: logged_id(one["interrupt"].get("toolCallId") or "") for one in asked}
-        answers = (execution.journal.started or {})["input"]["resume"]
-        return {as_sent(call_ids.get(one["interruptId"], "")) for one in answers if not _says_no(one)}
+    async def _read_questions(self, call_ids: list[str]) -> set[tuple[str | None, str]]:
+        """Returns the call and the state of each question. If a provider uses an id again, the newest call counts."""
+        execution, hold, journal = self._execution, self._execution.hold, self._execution.journal
+        given = (journal.started or {})["input"]["resume"] if journal.has_answers else ()
+        answers, found = {one["interruptId"]: one for one in given}, set()
+        for asked in reversed(await read_questions_before(execution.nodes, hold.thread_id, hold.first_run_id)):
+            named = logged_id(asked["interrupt"].get("toolCallId") or "")
+            call_id = next((id for id in call_ids if named in (id, as_sent(id))), None)
+            found.add((call_id, _state_of(asked, answers.pop(asked["interruptId"], None))))
+        return found
 
 
 def take_results(exported: list[Json], later: list[Json]) -> None:
-    """Gives the calls of an export the results that only a later export has."""
+    """Gives the calls of an export the results of a later, whole export. Results that were only shortened stay."""
     results = _results_in(later)
     for id, result in _results_in(exported).items():
-        if str(result.get("content")).startswith(_NO_RESULT):
-            result |= results.get(id, {})
+        start, *rest = _CUT.split(_text_of(result))
+        if id in results and not (rest and _text_of(results[id]).startswith(start)):
+            result.pop("is_error", None)
+            result |= results[id]
 
 
 def _results_in(messages: list[Json]) -> dict[str, Json]:
@@ -95,7 +128,13 @@ def _results_in(messages: list[Json]) -> dict[str, Json]:
     return {id: part for part in parts if (id := part.get("tool_call_id") or part.get("tool_use_id"))}
 
 
-def _says_no(answer: Json) -> bool:
+def _text_of(result: Json) -> str:
+    return "".join(texts_of(result.get("content")))
+
+
+def _state_of(asked: Json, answer: Json | None) -> str:
+    if not answer:
+        return "pending" if asked["status"] in ("pending", "expired") else "closed"
     payload = answer.get("payload")
     approved = payload.get("approved") if isinstance(payload, dict) else payload
-    return answer.get("status") != "resolved" or approved is False
+    return "approved" if answer.get("status") == "resolved" and approved is not False else "denied"

@@ -4,7 +4,6 @@ import json
 import mimetypes
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Any, Literal, get_args
 
 from .._attachments import read_rejected
@@ -13,6 +12,7 @@ from .._earlier_records import EarlierRecords
 from .._errors import RunlogError
 from .._events import Json
 from .._run import Run
+from .._steps._execution import Execution
 from ._earlier_calls import EarlierCalls, take_results
 from ._originals import with_originals
 from ._prompt_forms import PROMPT_FORMS
@@ -21,12 +21,12 @@ from ._wire import texts_of
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
 
-MAX_CHARS = 10_000_000  # the most that a node gives
+_MAX_CHARS = 10_000_000  # the most that a node gives
 _DATA_URL = re.compile(r"data:([^;,]*)[^,]*;base64,(.*)", re.DOTALL)
 
 
 async def history_for(
-    run: Run[Any], format: Format, *, model: str | None = None, max_chars: int = MAX_CHARS, thinking: bool = True
+    run: Run[Any], format: Format, *, model: str | None = None, max_chars: int = _MAX_CHARS, thinking: bool = True
 ) -> dict[str, Any]:
     """Returns the conversation up to the user's message, as members of a request. Each host gets the same.
 
@@ -36,8 +36,11 @@ async def history_for(
     - `gemini`: `contents`, and a `config` with `system_instruction` if the conversation has instructions.
 
     Each call of a tool has a result. A note replaces an attachment that a provider has rejected in an earlier run.
-    With `max_chars`, the oldest messages are left out. An answer without text and calls always is. The calls of earlier
-    runs have the results that this run has given them so far. `max_chars` does not count those.
+    With `max_chars`, the oldest messages are left out. An answer without text and calls always is.
+
+    The calls of earlier runs have the results that this run has given them so far. `max_chars` does not count those.
+    If the run's answer to a question is `False`, `{"approved": False}` or a cancel, that call gets the result
+    `{"status":"denied"}`.
 
     `model` is the model that you will ask, as your requests name it. It gets its own answers back as it has sent them:
     with ids, signatures, reasoning, phases, compaction and the provider's own tools. Gemini and DeepSeek need that.
@@ -50,55 +53,38 @@ async def history_for(
     """
     if format not in get_args(Format):
         raise ValueError(f"the format of a history is one of {get_args(Format)}, not {format!r}")
+    if not isinstance(run, Run):
+        raise TypeError(f"history_for takes the argument of an agent, not {type(run).__name__}")
     if model is not None and not (isinstance(model, str) and model):
         raise TypeError(f"model must be the name of a model, not {model!r}")
-    reader = await HistoryReader.open("history_for", run, max_chars, thinking=thinking)
-    return await run._on_host(reader.read(format, model))
+    export = "anthropic" if format == "anthropic" else "openai"
+    envelope = await run._on_host(_read_export(run._execution, export, max_chars))
+    messages: list[Json] = envelope["messages"]
+    if rejected := await run._on_host(read_rejected(run._execution, run.messages)):
+        messages = rejected.with_notes(messages, is_export=True)
+    history, form = _in_form(format, messages, envelope.get("system")), PROMPT_FORMS[format]
+    if model:
+        restoring = with_originals(history[form.member], form, model, run.messages, EarlierRecords(run._execution))
+        history[form.member] = await run._on_host(restoring)
+    if format == "anthropic" and not (thinking and is_as_signed(history["messages"], run.messages)):
+        history["messages"] = without_thinking(history["messages"])
+    elif format == "anthropic":
+        EarlierThinking.of(run._execution).expect(run.messages)
+    return history
 
 
-@dataclass(frozen=True)
-class HistoryReader:
-    """Reads the history as it was when the reader was opened."""
-
-    run: Run[Any]
-    max_chars: int
-    thinking: bool
-    end_of_results: Json | None
-
-    @staticmethod
-    async def open(caller: str, run: Run[Any], max_chars: int, *, thinking: bool) -> "HistoryReader":
-        """This works in any event loop."""
-        if not isinstance(run, Run):
-            raise TypeError(f"{caller} takes the argument of an agent, not {type(run).__name__}")
-        end = await run._on_host(EarlierCalls.of(run._execution).end_of_results())
-        return HistoryReader(run, max_chars, thinking, end)
-
-    async def read(self, format: Format, model: str | None) -> Json:
-        """Call this in the host's event loop."""
-        execution, conversation = self.run._execution, self.run.messages
-        envelope = await self._export(format, execution.hold.first_run_id, 1, self.max_chars)
-        messages: list[Json] = envelope["messages"]
-        if end := self.end_of_results:
-            take_results(messages, (await self._export(format, end["runId"], end["at"], MAX_CHARS))["messages"])
-        if rejected := await read_rejected(execution, conversation):
-            messages = rejected.with_notes(messages, is_export=True)
-        history, form = _in_form(format, messages, envelope.get("system")), PROMPT_FORMS[format]
-        if model:
-            earlier = EarlierRecords(execution)
-            history[form.member] = await with_originals(history[form.member], form, model, conversation, earlier)
-        if format == "anthropic" and not (self.thinking and is_as_signed(history["messages"], conversation)):
-            history["messages"] = without_thinking(history["messages"])
-        elif format == "anthropic":
-            EarlierThinking.of(execution).expect(conversation)
-        return history
-
-    async def _export(self, format: Format, head: str, at: int, max_chars: int) -> Json:
-        nodes, hold = self.run._execution.nodes, self.run._execution.hold
-        query = {"head": head, "at": at, "format": format if format == "anthropic" else "openai", "maxChars": max_chars}
-        envelope = await nodes.read(thread_path(hold.thread_id, "/envelope"), query)
-        if "offset" not in envelope:  # the node has ignored `at`, so a new host would get the run's own answers
-            raise RunlogError("upgrade_pending", "history_for needs a newer version of runlog on the nodes")
-        return envelope
+async def _read_export(execution: Execution, format: str, max_chars: int) -> Json:
+    nodes, hold, end = execution.nodes, execution.hold, await EarlierCalls.of(execution).settle()
+    path = thread_path(hold.thread_id, "/envelope")
+    envelope = await nodes.read(path, {"head": hold.first_run_id, "at": 1, "format": format, "maxChars": max_chars})
+    if "offset" not in envelope:  # the node has ignored `at`, so a new host would get the run's own answers
+        raise RunlogError("upgrade_pending", "history_for needs a newer version of runlog on the nodes")
+    if envelope["omitted"] and all(one["role"] in ("system", "developer") for one in envelope["messages"]):
+        raise ValueError(f"max_chars must be large enough for the newest message, not {max_chars}")
+    if end:
+        query = {"head": end["runId"], "at": end["at"], "format": format, "maxChars": _MAX_CHARS}
+        take_results(envelope["messages"], (await nodes.read(path, query))["messages"])
+    return envelope
 
 
 def _in_form(format: Format, messages: list[Json], system: str | None) -> Json:

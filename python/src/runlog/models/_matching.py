@@ -11,7 +11,6 @@ from typing import Any, NamedTuple
 from .._call_ids import as_sent, logged_id
 from .._errors import RunlogError
 from .._steps._execution import Execution
-from .._steps._scopes import escape
 from .._values._annotations import to_json
 from .._warnings import warn_once
 from ._earlier_calls import EarlierCall, EarlierCalls
@@ -26,6 +25,7 @@ durable_names: set[str] = set()
 """The names of all durable tools. Nothing waits for the calls of other tools."""
 
 _ID = "tool_call_id"  # a parameter in LangChain, and an attribute of the context in OpenAI Agents and Pydantic AI
+_ID_ADVICE = f"Give the tool a parameter {_ID}, and pass the id of the call"
 
 
 class Use:
@@ -102,25 +102,42 @@ def take_call(scopes: Scopes, use: Use) -> Match | None:
 async def take_earlier_call(execution: Execution, use: Use) -> str | None:
     """Returns the id of the call of an earlier run that a use answers.
 
-    A program can also call a tool by itself. So a call needs its id, its arguments or an approval, with which a person
-    can change the arguments.
+    A program can also call a tool by itself, so the id or all arguments must fit. It raises if the call lacks its
+    approval, because the run that gets one would have the effect again.
     """
     scopes = Scopes.of(execution)
     if scopes.is_in_tool():
         return None
-    calls, given = await EarlierCalls.of(execution).all(), _leaves(use.arguments)
-
-    def rank(call: EarlierCall) -> tuple[int, int, bool]:
-        return *_distance(_leaves(call.arguments), given), not call.is_approved
-
+    calls = await EarlierCalls.of(execution).all()
+    if calls:
+        scopes.note_begun()  # `run.tool` can have taken one
     with_id = [call for call in calls if use.call_id and logged_id(use.call_id) in (call.id, as_sent(call.id))][:1]
-    fitting = (call for call in calls if call.name == use.name and (call.is_approved or rank(call)[0] == 0))
-    for call in with_id or sorted(fitting, key=rank):
-        if scopes.is_free(step := f"tool:{escape(call.id)}") and not execution.scopes.count_of(step):
-            scopes.take(step)
-            scopes.call_ids.add(call.id)
-            return call.id
-    return None
+    free = [call for call in with_id or calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
+    if not (best := free if with_id else _likeliest([call for call in free if call.name == use.name], use)):
+        return None
+    if len({call.has_begun for call in best}) > 1:
+        reason = f"Two calls of {use.name} have the same arguments, and an earlier run has begun one. {_ID_ADVICE}."
+        raise execution.fail(RunlogError("ambiguous_call", reason))
+    if not (call := best[0]).has_begun and call.question in ("denied", "pending"):
+        advice = "Call its tool only in the run that has the approval"
+        raise RunlogError("not_approved", f"The call {call.id} of {use.name} is {call.question}. {advice}.")
+    scopes.take(call.step)
+    scopes.call_ids.add(call.id)
+    return call.id
+
+
+def _likeliest(calls: list[EarlierCall], use: Use) -> list[EarlierCall]:
+    """Returns the earlier calls that fit equally well to the arguments of a tool."""
+    distances = {call: _distance(_leaves(call.arguments), _leaves(use.arguments)) for call in calls}
+    fitting = [call for call in calls if distances[call][0] == 0]
+    group = (
+        [call for call in fitting if call.question == "approved"]
+        or [call for call in fitting if not call.question and (call.is_due or call.has_begun)]
+        or [call for call in fitting if call.question in ("denied", "pending")]
+    )
+    if not group and any(call.question == "approved" for call in calls):
+        warn_once("a tool has other arguments than its approved call, so that call gets no result. %s", _ID_ADVICE)
+    return [call for call in group if distances[call] == min(distances[other] for other in group)]
 
 
 def _check_other_answers(scopes: Scopes, best: Match, free: list[Match], name: str) -> None:

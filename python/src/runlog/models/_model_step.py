@@ -21,7 +21,6 @@ from ._display import Display
 from ._failures import Reply
 from ._matching import let_equal_calls_begin
 from ._owner import check_owner
-from ._question import with_history
 from ._request import ModelRequest
 from ._scopes import Answer, Scopes
 from ._thinking import EarlierThinking, setup_of
@@ -85,9 +84,7 @@ def refuse_outside_steps(run: Run) -> None:
 async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
     """Returns the stored answer to a request. Call this in the host's event loop."""
     await check_owner(run, request)
-    execution, request = run._execution, await with_history(run, request)
-    if not request.is_signed and (body := EarlierThinking.of(execution).without_stale(request.body)):
-        request = request.with_body(body)
+    execution = run._execution
     scopes = Scopes.of(execution)
     scope, is_silent = scopes.current(), settings.is_silent or scopes.is_in_tool()
     scope.forget_calls_in(request.text)

@@ -51,12 +51,8 @@ class Digests(NamedTuple):
 class ModelRequest:
     """A request in one of the wire formats. Its `digests` name its step."""
 
-    def __init__(
-        self, wire: type[Wire], url: Any, body: Json, secrets: Iterable[str], *, is_signed: bool = False
-    ) -> None:
-        self.wire, self.body, self._url = wire, body, url
-        self.is_signed = is_signed
-        """Whether a signature covers the body."""
+    def __init__(self, wire: type[Wire], url: Any, body: Json, secrets: Iterable[str]) -> None:
+        self.wire, self.body = wire, body
         in_path = _MODEL_IN_PATH.search(url.path)
         self.model = str(body.get("model") or (in_path[1] if in_path else ""))
         self.text = json.dumps([self.model, body], sort_keys=True, ensure_ascii=False)
@@ -66,10 +62,6 @@ class ModelRequest:
         self.turn = wire(body, Display()).turn()
         forms = json.dumps(self.turn), _WORD_WITH_DIGIT.sub("", self.text), _TIME.sub("", self.text), self.text
         self.digests = Digests(*map(digest, forms))
-
-    def with_body(self, body: Json) -> "ModelRequest":
-        """Returns the request that is sent in the place of this one."""
-        return ModelRequest(self.wire, self._url, body, self._secrets)
 
     def without_secrets(self, text: str) -> str:
         """Errors can quote a key."""
@@ -106,8 +98,7 @@ def model_request(request: Any, content: bytes) -> ModelRequest | None:
         return None
     if wire is Anthropic and not ("messages" in body and body.keys() & {"model", "anthropic_version"}):
         return None
-    is_signed = request.headers.get("authorization", "").startswith("AWS4-")
-    return ModelRequest(wire, request.url, body, _secrets_of(request, body), is_signed=is_signed)
+    return ModelRequest(wire, request.url, body, _secrets_of(request, body))
 
 
 def digest(text: str) -> str:

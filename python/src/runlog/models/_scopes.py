@@ -58,7 +58,8 @@ class Scopes:
         self.call_ids = {*execution.calls}
         """The ids that calls have in this run."""
         self._execution = execution
-        self._places = {name.rpartition("/")[2].rpartition("#")[0]: scope_of(name) for name in execution.journal.begun}
+        self._places: dict[str, str] = {}
+        self.note_begun()
         self._agent = self._new("", is_tool=False)
         self._inner: weakref.WeakKeyDictionary[Attempt, Scope] = weakref.WeakKeyDictionary()
 
@@ -88,6 +89,11 @@ class Scopes:
     def is_in_tool(self) -> bool:
         """Returns whether the caller is inside a tool."""
         return any(scope.is_tool for scope in self.enclosing())
+
+    def note_begun(self) -> None:
+        """Notes the scope of each step that has begun, on any host."""
+        begun = self._execution.journal.begun
+        self._places |= {name.rpartition("/")[2].rpartition("#")[0]: scope_of(name) for name in begun}
 
     def is_free(self, step: str) -> bool:
         """Returns whether the caller may take the step of a call. A scope that this host has skipped can have it."""

@@ -124,6 +124,11 @@ def _with_digests(messages: Any) -> Iterator[tuple[Json, str]]:
 
 
 def _digest(before: str, value: object) -> str:
-    text = before + json.dumps(value, sort_keys=True, ensure_ascii=False, separators=(",", ":"))
-    pairs_joined = text.encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")
-    return hashlib.sha256(pairs_joined.encode(errors="backslashreplace")).hexdigest()[:32]
+    plain = json.loads(json.dumps(value), parse_float=_number_of)  # this also joins the halves of surrogate pairs
+    text = before + json.dumps(plain, sort_keys=True, ensure_ascii=False, separators=(",", ":"))
+    return hashlib.sha256(text.encode(errors="backslashreplace")).hexdigest()[:32]
+
+
+def _number_of(text: str) -> float:
+    """JavaScript writes 5.0 as 5."""
+    return int(number) if (number := float(text)).is_integer() else number

@@ -53,8 +53,8 @@ def durable_tool(
     The function keeps its signature. Put this decorator below that of your library. `name` is the name that the model
     knows, by default that of the function. The other options are those of `Run.tool`.
 
-    After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Deny a call with
-    `run.tool(call_id, lambda _: "Denied.")`.
+    After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need a
+    parameter `tool_call_id`. The tool raises `not_approved` if that call is denied or its question is still open.
 
     If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. If
     the tools still cannot tell the calls apart, the run fails with `ambiguous_call`.

@@ -21,6 +21,7 @@ from ._caller import wait_for
 from ._failures import ModelError, Reply, reply_to, unanswered
 from ._model_step import Exchange, Settings, answer, refuse_outside_steps, run_for_request
 from ._request import ModelRequest, is_unread, may_ask_model, model_request
+from ._thinking import EarlierThinking
 
 _RETRY: Retry = {"attempts": 5, "delay": 0.5}
 _LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in the SDKs
@@ -78,7 +79,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         client = self._client("AsyncClient", request)
         run = may_ask_model(request) and run_for_request()
         try:
-            asked = _read(run, request, await request.aread()) if run else None
+            request, asked = _read(run, request, await request.aread()) if run else (request, None)
         except RunlogError as error:
             return _response(request, reply_to(error))
         if not run or not asked:
@@ -87,7 +88,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
 
         async def send(exchange: Exchange) -> Json:
             with _connected(request, exchange):
-                response = await client.send(_sent(request, asked, exchange), stream=True, follow_redirects=True)
+                response = await client.send(request, stream=True, follow_redirects=True)
                 async with contextlib.aclosing(response), contextlib.aclosing(response.aiter_bytes()) as pieces:
                     reception = exchange.receive(response.status_code, response.headers)
                     while reception.wants_more and (piece := await anext(pieces, None)) is not None:
@@ -105,7 +106,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         client = self._client("Client", request)
         run = may_ask_model(request) and run_for_request()
         try:
-            asked = _read(run, request, request.read()) if run else None
+            request, asked = _read(run, request, request.read()) if run else (request, None)
         except RunlogError as error:
             return _response(request, reply_to(error))
         if not run or not asked:
@@ -113,7 +114,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
 
         def send(exchange: Exchange) -> Json:
             with _connected(request, exchange):
-                response = client.send(_sent(request, asked, exchange), stream=True, follow_redirects=True)
+                response = client.send(request, stream=True, follow_redirects=True)
                 with contextlib.closing(response):
                     reception, pieces = exchange.receive(response.status_code, response.headers), response.iter_bytes()
                     while reception.wants_more and (piece := next(pieces, None)) is not None:
@@ -170,24 +171,23 @@ def _package_of(request: Any) -> Any:
     return sys.modules[next(name for name in names if name in ("httpx", "httpx2"))]
 
 
-def _read(run: Run[Any], request: Any, content: bytes) -> ModelRequest | None:
-    """Returns what a request asks of a model."""
+def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelRequest | None]:
+    """Returns the request to send, and what it asks of a model."""
     http = _package_of(request)
     if encoding := request.headers.get("content-encoding"):
         content = http.Response(200, headers={"content-encoding": encoding}, content=content).content
-    if not (asked := model_request(request, content)) and is_unread(request, content):
-        refuse_outside_steps(run)
-    return asked
-
-
-def _sent(request: Any, asked: ModelRequest, exchange: Exchange) -> Any:
-    """The step can have changed the body."""
-    if exchange.request is asked:
-        return request
+    if not (asked := model_request(request, content)):
+        if is_unread(request, content):
+            refuse_outside_steps(run)
+        return request, None
+    is_signed = request.headers.get("authorization", "").startswith("AWS4-")  # that signature covers the body
+    if is_signed or not (body := EarlierThinking.of(run._execution).without_stale(asked.body)):
+        return request, asked
     outdated = ("content-length", "content-encoding", "transfer-encoding")
     headers = [(name, value) for name, value in request.headers.multi_items() if name not in outdated]
-    http, content = _package_of(request), json.dumps(exchange.request.body).encode()
-    return http.Request(request.method, request.url, headers=headers, content=content, extensions=request.extensions)
+    content = json.dumps(body).encode()
+    request = http.Request(request.method, request.url, headers=headers, content=content, extensions=request.extensions)
+    return request, model_request(request, content)
 
 
 def _response(request: Any, reply: Reply) -> Any:
