@@ -33,7 +33,7 @@ for (const [name, create] of Object.entries(libraries)) {
       const before = name === "OpenAI Agents" ? [{ type: "web_search_call", id: "ws_{n}", status: "completed", action: { type: "search", query: "pizza" } }] : [];
       const { url, requests } = mock.script({ turns: [{ before, reasoning: "Thought-{n}", calls: calls.slice(0, 1) }, { reasoning: "Thought-{n}", text: "Answer-{n}" }] });
       const answer = await create({ url, fetch: durableFetch, stream: true, charge: durableTool("charge", () => "Paid-5") });
-      const files = [["image", "PNG1", "image/png"], ["document", "PDF1", "application/pdf"]].map(([type, value, mimeType]) => ({ type, source: { type: "data", value, mimeType } }));
+      const files = [["image", "iVBORw0KGgoAPNG1", "image/png"], ["document", "JVBERi0xLjQKPDF1", "application/pdf"]].map(([type, value, mimeType]) => ({ type, source: { type: "data", value, mimeType } }));
       for (const [n, model] of ["m", "m", undefined].entries()) {
         const agent = async (run, stop) => (await answer(system, Object.values(await historyFor(run, historyForms[name], { model }))[0]), run.takenOver || stop());
         const messages = [{ id: `q${n}`, role: "user", content: [{ type: "text", text: `Question-${n}` }, ...(n === 0 ? files : [])] }];
