@@ -86,6 +86,24 @@ it("a tool does not run while its question is open", async () => {
   assert.deepEqual(effects, []);
 });
 
+it("a tool runs neither in the run that asks, nor before the last approval", async () => {
+  const { next, charge, effects } = await asking({ a: 7 }), where = { ...mock.script({ turns: [{ calls: [{ id: "a", name: "charge", args: { euros: 5 } }] }] }), fetch: durableFetch };
+  await next(async (run) => {
+    const [{ tool_calls: [{ id: toolCallId }] }] = await apis.openai.ask(where, true, []); // the prompt lacks the open call with this id
+    for (const id of ["ann", "bob"]) run.interrupt(id, { toolCallId });
+    await assert.rejects(charge({ euros: 5 }), { code: "not_approved" });
+  });
+  assert.equal((await next(() => charge({ euros: 5 }), answers({ ann: true }))).error.code, "not_approved");
+  const resume = [...answers({ ann: true }).resume, ...["bob", "a"].map((interruptId) => ({ interruptId, status: "cancelled" }))];
+  assert.deepEqual((await next(async (run) => (await charge({ euros: 5 }), resultsIn(run)), { resume })).result, ["denied", "paid 5"]);
+  assert.deepEqual([(await next(() => charge({ euros: 7 }, { toolCallId: "a" }))).error.code, effects], ["not_approved", [5]]);
+});
+
+it("an open question about a call without arguments does not stop other calls", async () => {
+  const { next, charge } = await asking({ a: undefined });
+  assert.deepEqual([(await next(() => charge({ euros: 1 }))).result, (await next(() => charge({}))).error.code], ["paid 1", "not_approved"]);
+});
+
 it("the newest answer counts after a denial or a failure", async () => {
   const { next } = await asking({ a: 5 }, { api: "anthropic" }), seen = [], keys = [];
   const charge = durableTool("charge", (_, { key }) => (keys.push(key) === 1 ? assert.fail("bank") : "paid 5"));

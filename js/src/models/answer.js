@@ -1,5 +1,6 @@
 // The answer of a model: how it is read, what is stored of it, and how it is rebuilt. docs/internals/storage.md has the stored form.
 import { shortIdOf } from "../call-ids.js";
+import { asSent } from "../history.js";
 import { throwErrorIn } from "./failure.js";
 import { isObject, objectsIn, sum } from "./format.js";
 import { framesOf } from "./sse.js";
@@ -38,9 +39,10 @@ export const isEventStream = ({ streams }, { headers }) => (streams ? !/\bjson\b
  * @param {Pick<import("../steps/attempt.js").Attempt["step"], "key" | "usage">} step
  * @param {Pick<import("./speaker.js").Speaker, "say" | "call" | "hasSpoken">} [speaker]
  * @param {Set<string>} [taken] the ids that its calls must not have. It adds theirs
+ * @param {() => Promise<Array<{ id: string }>>} [earlierCalls] those that can still get a result, also if the prompt lacks them
  * @returns {Promise<Answer>}
  */
-export async function readAnswer(request, response, step, speaker, taken = new Set()) {
+export async function readAnswer(request, response, step, speaker, taken = new Set(), earlierCalls = async () => []) {
   const { format } = request;
   /** @type {Answer} */
   const answer = { format: format.name, headers: keptHeaders(response) };
@@ -54,7 +56,7 @@ export async function readAnswer(request, response, step, speaker, taken = new S
     answer.frames = await joined(request, Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body)), step, speaker);
   }
   const newId = (/** @type {number} */ at) => `call_${step.key.slice(0, 16)}_${at}`;
-  replaceRepeatedIds(request, answer, newId);
+  if (idsIn(answer.body ?? answer.frames).length > 0) replaceRepeatedIds(request, answer, newId, await earlierCalls());
   const body = bodyOf(request, answer);
   if (!speaker?.hasSpoken) for (const piece of format.piecesOf(body)) speaker?.say(piece);
 
@@ -75,10 +77,11 @@ export async function readAnswer(request, response, step, speaker, taken = new S
  * @param {ModelRequest} request
  * @param {Answer} answer
  * @param {(at: number) => string} newId
+ * @param {Array<{ id: string }>} earlier
  */
-function replaceRepeatedIds({ body }, answer, newId) {
+function replaceRepeatedIds({ body }, answer, newId, earlier) {
   if (body.previous_response_id || body.conversation || body.thread || body.n > 1) return;
-  const used = new Set(idsIn(body.messages ?? body.input).map(([call, name]) => call[name]));
+  const used = new Set([...idsIn(body.messages ?? body.input).map(([call, name]) => call[name]), ...earlier.map(({ id }) => asSent(id))]);
   for (const [at, [call, name]] of idsIn(answer.body ?? answer.frames).entries()) {
     if (call[name] && used.has(call[name])) call[name] = newId(at);
     used.add(call[name]);

@@ -1,5 +1,6 @@
 // A run can end before the tool of a call has run, usually to ask for an approval. A later run then gives that call its result.
 import { shortIdOf } from "../call-ids.js";
+import { hasCode } from "../error.js";
 import { asSent } from "../history.js";
 import { workingAgents } from "../steps/agents.js";
 import { StepFailed } from "../steps/errors.js";
@@ -14,11 +15,14 @@ import { objectsIn, parsed, textIn } from "./format.js";
  * @property {string} id in the conversation
  * @property {string} name
  * @property {unknown} args
- * @property {"denied" | "approved" | "pending" | "closed"} [question] about it. This run has the first two answers, another run has closed one
+ * @property {(typeof states)[number]} [question] the state of the question about it
  * @property {boolean} hasBegun in a run that did not finish. The step of its tool continues that work, or returns its result
  * @property {boolean} isDue whether it is part of the last answer, or the run answers a question
  * @property {boolean} hasDenial as its result
  */
+
+/** This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first state counts. */
+const states = /** @type {const} */ (["denied", "pending", "approved", "cancelled", "expired", "closed"]);
 
 /** @type {WeakMap<Steps, Promise<EarlierCall[]>>} */
 const runs = new WeakMap();
@@ -28,7 +32,7 @@ const runs = new WeakMap();
  * @param {Steps} steps
  */
 export function earlierCallsOf(steps) {
-  const calls = runs.get(steps) ?? readCalls(steps);
+  const calls = runs.get(steps) ?? readCalls(steps).catch((error) => (hasCode(error, "forbidden") ? [] : Promise.reject(error))); // a ticket can be for one run
   runs.set(steps, calls);
   void steps.track(calls); // the agent need not await its tool
   return steps.keep(() => calls);
@@ -49,7 +53,7 @@ async function readCalls(steps) {
   }
   return open.map((call) => ({
     id: call.id, name: call.function?.name, args: parsed(call.function?.arguments),
-    question: /** @type {const} */ (["denied", "approved", "pending", "closed"]).find((state) => asked.some((one) => one.call === call && one.state === state)),
+    question: states.find((state) => asked.some((one) => one.call === call && one.state === state)),
     hasBegun: begun.has(call.id), isDue: answers.length > 0 || made[0].includes(call), hasDenial: isDenial.get(call.id) ?? false,
   }));
 }
@@ -65,10 +69,18 @@ function statesOf(interrupts, answers, calls) {
   return Promise.all(interrupts.map(async (asked) => {
     const { toolCallId } = asked.interrupt, id = (await shortIdOf(toolCallId)) ?? toolCallId;
     const answer = answers.find(({ interruptId }) => newest.get(interruptId) === asked);
-    const isYes = answer?.status === "resolved" && (answer.payload?.approved ?? answer.payload) !== false;
-    const unanswered = ["pending", "expired"].includes(asked.status) ? "pending" : "closed";
-    return { call: calls.find((call) => call.id === id || asSent(call.id) === id), state: isYes ? "approved" : answer ? "denied" : unanswered };
+    return { call: calls.find((call) => call.id === id || asSent(call.id) === id), state: stateOf(asked.status, answer) };
   }));
+}
+
+/**
+ * @param {string} status of a question
+ * @param {Json} [answer] of this run
+ */
+function stateOf(status, answer) {
+  if (!answer) return status === "pending" || status === "expired" ? status : "closed";
+  if (answer.status !== "resolved") return "cancelled";
+  return (answer.payload?.approved ?? answer.payload) === false ? "denied" : "approved";
 }
 
 /**
@@ -80,7 +92,7 @@ function statesOf(interrupts, answers, calls) {
  */
 export async function settleCalls(steps, scope) {
   const calls = await earlierCallsOf(steps);
-  for (const call of calls.filter(({ question, hasBegun }) => question === "denied" && !hasBegun)) {
+  for (const call of calls.filter(({ question, hasBegun }) => (question === "denied" || question === "cancelled") && !hasBegun)) {
     const events = call.hasDenial || steps.toolPlaces.has(call.id) ? [] : [resultEvent(call.id, { status: "denied" }, { denied: true })];
     await scope.step(`denial:${call.id}`, (attempt) => attempt.emit(...events))
       .catch((error) => error instanceof StepFailed || Promise.reject(error)); // the log refuses it only if the call has a result

@@ -6,6 +6,7 @@ import { isJob } from "../steps/scope.js";
 import { withTexts } from "../steps/shared-texts.js";
 import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from "./answer.js";
 import { anthropic } from "./anthropic.js";
+import { earlierCallsOf } from "./earlier-calls.js";
 import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, tooLate, unanswered } from "./failure.js";
 import { digestsOf, namesIn } from "./names.js";
 import { withoutKeys } from "./request.js";
@@ -53,7 +54,7 @@ export class ModelCall {
   #own;
 
   /**
-   * @param {{ steps: object, scope: import("../steps/scope.js").Scope }} caller
+   * @param {{ steps: import("../steps/steps.js").Steps, scope: import("../steps/scope.js").Scope }} caller
    * @param {import("./request.js").ModelRequest} request
    * @param {(signal: AbortSignal) => Promise<Response>} send
    * @param {Settings} settings
@@ -109,7 +110,7 @@ export class ModelCall {
       const response = await this.#send(stop.signal);
       if (!response.ok) throw await refusalOf(response);
       if (isEventStream(request, response)) this.#open(keptHeaders(response));
-      const answer = await readAnswer(request, response, attempt.step, speaker, speaker && unansweredIn(this.#steps));
+      const answer = await readAnswer(request, response, attempt.step, speaker, speaker && unansweredIn(this.#steps), () => earlierCallsOf(this.#steps));
       if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
       if (request.format === anthropic) speaker?.sign(await signedIn(this.#scope, request.body, bodyOf(request, answer)));
       if (speaker) Object.assign(answer, { model, messageId: attempt.id });

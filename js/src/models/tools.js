@@ -117,12 +117,13 @@ function takeCall({ steps, scope }, name, args, id) {
   const isElsewhere = id !== undefined && steps.hasCall(id) && !calls.begun.has(id) && !isInTool(scope);
   const withId = calls.expected.filter(({ sentId }) => id !== undefined && sentId === id);
   const fitting = withId.length > 1 ? withId.filter((expected) => expected.name === name) : withId;
-  /** @type {Pick<Expected, "id" | "isSilent" | "isDoubtful"> | undefined} */
+  /** @type {Pick<Expected, "id" | "sentId" | "isSilent" | "isDoubtful"> | undefined} */
   const call = closest(fitting, args) ?? (isElsewhere ? { id, isSilent: false } : closest(calls.expected.filter((expected) => expected.name === name), args));
   if (call?.isDoubtful) {
     throw failRun(scope, "ambiguous_call", `Two answers of models have called ${name} with the same arguments, and the tools cannot tell the calls apart. Put each agent into a step with its own name.`);
   }
   calls.expected = calls.expected.filter((expected) => expected !== call);
+  if (call && steps.asksAbout(call.sentId || call.id)) throw notApproved(call.id, "pending");
   if (call) calls.begun.add(call.id);
   return call;
 }
@@ -145,13 +146,17 @@ async function takeEarlierCall({ steps, scope }, name, given, sentId) {
   if (others.some(({ hasBegun }) => hasBegun !== call.hasBegun)) {
     throw failRun(scope, "ambiguous_call", `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`);
   }
-  if (!call.hasBegun && (call.question === "denied" || call.question === "pending")) {
-    throw new RunlogError("not_approved", `The call ${call.id} of ${name} is ${call.question}. Call its tool only in the run that has the approval.`);
-  }
+  if (!call.hasBegun && (call.question ?? "approved") !== "approved") throw notApproved(call.id, call.question);
   steps.toolPlaces.set(call.id, scope.prefix);
   begun.add(call.id);
   return { id: call.id, isSilent: false };
 }
+
+/**
+ * @param {string} id of a call
+ * @param {unknown} state
+ */
+const notApproved = (id, state) => new RunlogError("not_approved", `The question about the call ${id} is ${state}. Call its tool only in the run that has the approval.`);
 
 /**
  * likeliest returns the earlier calls that fit equally well to the arguments of a tool.
@@ -159,11 +164,12 @@ async function takeEarlierCall({ steps, scope }, name, given, sentId) {
  * @param {unknown} given
  */
 function likeliest(calls, given) {
-  const fitting = calls.filter(({ args }) => agreement(args, argumentsOf(given)) === agreement(args, args));
+  const valuesIn = (/** @type {unknown} */ args) => agreement(args, args);
+  const fitting = calls.filter(({ args }) => agreement(args, argumentsOf(given)) === valuesIn(args));
   const groups = [
     fitting.filter(({ question }) => question === "approved"),
     fitting.filter(({ question, isDue, hasBegun }) => !question && (isDue || hasBegun)),
-    fitting.filter(({ question }) => question === "denied" || question === "pending"),
+    fitting.filter(({ question, args }) => question && question !== "closed" && (valuesIn(args) > 0 || valuesIn(argumentsOf(given) ?? {}) === 0)),
   ];
   const best = bestFor(given, groups.find(({ length }) => length > 0) ?? []);
   if (best.length === 0 && calls.some(({ question }) => question === "approved")) {

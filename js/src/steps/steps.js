@@ -143,6 +143,11 @@ export class Steps {
     return this.#journal.calls.has(id);
   }
 
+  /** asksAbout reports whether the agent has asked a question about a call. @param {string} id */
+  asksAbout(id) {
+    return this.#root.notes.some(({ interrupt }) => interrupt?.toolCallId === id);
+  }
+
   /**
    * exported returns the conversation up to the question, in the form of a provider.
    * @param {"openai" | "anthropic"} format

@@ -188,3 +188,27 @@ async def test_a_limit_keeps_an_earlier_result_short(stage: Stage, providers: Pr
         assert re.search(r"characters cut.*paid 7", str(await history_for(run, "openai", max_chars=5000)))
 
     await stage.turn(agent, answers({"b": True}))
+
+
+async def test_no_effect_in_the_asking_run_or_before_the_last_approval(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 7}, "a"), status="waiting")
+    model = providers.model({"calls": [call("charge", euros=5) | {"id": "a"}]})
+
+    async def hasty(run: runlog.Run) -> None:
+        [said] = await ask(model, "openai", [], stream=False)  # the prompt lacks the open call with this id
+        for id in ("ann", "bob"):
+            run.interrupt(id, tool_call_id=said.tool_calls[0].id)
+        with pytest.raises(runlog.RunlogError, match="is pending"):
+            await charge(5)
+
+    async def paying(run: runlog.Run) -> list[str]:
+        await charge(5)
+        return await results_in(run)
+
+    await stage.turn(hasty, status="waiting")
+    input = answers({"ann": True})
+    assert (await stage.turn(paying, input, "failed")).error.code == "not_approved"
+    input["resume"] += [{"interruptId": id, "status": "cancelled"} for id in ("bob", "a")]
+    assert (await stage.turn(paying, input)).result == ["denied", "paid 5"]
+    assert (await stage.turn(lambda _: charge(7, tool_call_id="a"), status="failed")).error.code == "not_approved"
+    assert ledger.entries() == ["paid 5"]

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from .._call_ids import as_sent, logged_id
 from .._cluster._history import read_questions_before
 from .._cluster._nodes import run_path
-from .._errors import StepFailed
+from .._errors import RunlogError, StepFailed
 from .._events import Json, result_event
 from .._step import Step
 from .._steps._execution import Execution
@@ -16,7 +16,8 @@ from .._steps._function_task import perform
 from .._steps._scopes import escape
 from ._wire import objects_in, texts_of
 
-_STATES = ("denied", "approved", "pending", "closed")  # of a question. If a call has several, the first state counts
+# This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first counts.
+_STATES = ("denied", "pending", "approved", "cancelled", "expired", "closed")
 _CUT = re.compile(r" \[… \d+ characters cut\]")
 
 
@@ -27,7 +28,7 @@ class EarlierCall(NamedTuple):
     name: str
     arguments: str
     question: str | None
-    """The state of the question about it. This run has denied or approved it, or another run has closed it."""
+    """The state of the question about it."""
     has_begun: bool
     """In a run that did not finish. The step of its tool continues that work, or returns its result."""
     is_due: bool
@@ -57,7 +58,12 @@ class EarlierCalls:
         """Returns the calls, those of the newest message first."""
         async with self._lock:
             if self._calls is None:
-                self._calls = await self._read()
+                try:
+                    self._calls = await self._read()
+                except RunlogError as error:
+                    if error.code != "forbidden":  # a ticket can be for one run
+                        raise
+                    self._calls = []
             return self._calls
 
     async def settle(self) -> Json | None:
@@ -67,7 +73,7 @@ class EarlierCalls:
         """
         execution, run_id, calls = self._execution, self._execution.hold.run_id, await self.all()
         for call in calls:
-            if call.question == "denied" and not call.has_begun:
+            if call.question in ("denied", "cancelled") and not call.has_begun:
                 await self._deny(call.id)
 
         async def position(_: Step) -> Json:
@@ -134,7 +140,9 @@ def _text_of(result: Json) -> str:
 
 def _state_of(asked: Json, answer: Json | None) -> str:
     if not answer:
-        return "pending" if asked["status"] in ("pending", "expired") else "closed"
+        return str(asked["status"]) if asked["status"] in ("pending", "expired") else "closed"
+    if answer.get("status") != "resolved":
+        return "cancelled"
     payload = answer.get("payload")
     approved = payload.get("approved") if isinstance(payload, dict) else payload
-    return "approved" if answer.get("status") == "resolved" and approved is not False else "denied"
+    return "denied" if approved is False else "approved"

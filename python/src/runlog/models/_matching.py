@@ -113,27 +113,43 @@ async def take_earlier_call(execution: Execution, use: Use) -> str | None:
         scopes.note_begun()  # `run.tool` can have taken one
     with_id = [call for call in calls if use.call_id and logged_id(use.call_id) in (call.id, as_sent(call.id))][:1]
     free = [call for call in with_id or calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
+    if not with_id and use.call_id in execution.calls:  # the model was called in another step
+        return None
     if not (best := free if with_id else _likeliest([call for call in free if call.name == use.name], use)):
         return None
     if len({call.has_begun for call in best}) > 1:
         reason = f"Two calls of {use.name} have the same arguments, and an earlier run has begun one. {_ID_ADVICE}."
         raise execution.fail(RunlogError("ambiguous_call", reason))
-    if not (call := best[0]).has_begun and call.question in ("denied", "pending"):
-        advice = "Call its tool only in the run that has the approval"
-        raise RunlogError("not_approved", f"The call {call.id} of {use.name} is {call.question}. {advice}.")
+    if not (call := best[0]).has_begun and call.question not in (None, "approved"):
+        raise _not_approved(call.id, call.question)
     scopes.take(call.step)
     scopes.call_ids.add(call.id)
     return call.id
 
 
+def refuse_if_asked(execution: Execution, match: Match) -> None:
+    """The run that asks about a call must leave its tool to the run with the answer."""
+    known = match.answer.sent_ids[match.call_id] or match.call_id
+    if any(note.get("interrupt", {}).get("toolCallId") == known for note in execution.notes):
+        raise _not_approved(match.call_id, "pending")
+
+
+def _not_approved(call_id: str, state: str | None) -> RunlogError:
+    advice = "Call its tool only in the run that has the approval"
+    return RunlogError("not_approved", f"The question about the call {call_id} is {state}. {advice}.")
+
+
 def _likeliest(calls: list[EarlierCall], use: Use) -> list[EarlierCall]:
     """Returns the earlier calls that fit equally well to the arguments of a tool."""
-    distances = {call: _distance(_leaves(call.arguments), _leaves(use.arguments)) for call in calls}
+    given = _leaves(use.arguments)
+    distances = {call: _distance(_leaves(call.arguments), given) for call in calls}
     fitting = [call for call in calls if distances[call][0] == 0]
     group = (
         [call for call in fitting if call.question == "approved"]
         or [call for call in fitting if not call.question and (call.is_due or call.has_begun)]
-        or [call for call in fitting if call.question in ("denied", "pending")]
+        or [
+            call for call in fitting if call.question not in (None, "closed") and (_leaves(call.arguments) or not given)
+        ]
     )
     if not group and any(call.question == "approved" for call in calls):
         warn_once("a tool has other arguments than its approved call, so that call gets no result. %s", _ID_ADVICE)

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from .._attachments import mark_of
-from .._call_ids import logged_id
+from .._call_ids import as_sent, logged_id
 from .._errors import RunlogError
 from .._events import Json
 from .._retry import Backoff
@@ -18,6 +18,7 @@ from ._answer import Reception, calls_in, reply_of
 from ._anthropic import Anthropic
 from ._caller import run_of_caller
 from ._display import Display
+from ._earlier_calls import EarlierCall, EarlierCalls
 from ._failures import Reply
 from ._matching import let_equal_calls_begin
 from ._owner import check_owner
@@ -101,7 +102,7 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
         with _counting(attempt, exchange):
             stored = await send(exchange) | origin
-        _replace_repeated_ids(request.body, stored, step.key)
+        _replace_repeated_ids(request.body, stored, step.key, await EarlierCalls.of(execution).all())
         _give_ids(request, stored, scopes.call_ids, step.key)
         for call in () if is_silent else calls_in(request, stored):
             attempt.call(str(call.id), call.name, call.arguments)
@@ -133,7 +134,7 @@ def _counting(attempt: Attempt, exchange: Exchange) -> Iterator[None]:
             attempt.count(tokens)
 
 
-def _replace_repeated_ids(body: Json, stored: Json, key: str) -> None:
+def _replace_repeated_ids(body: Json, stored: Json, key: str, earlier: list[EarlierCall]) -> None:
     """Gives a call another id if the prompt or the answer has it already.
 
     A history must have unique ids, so the prompts of later runs would otherwise differ from those of this one.
@@ -142,6 +143,7 @@ def _replace_repeated_ids(body: Json, stored: Json, key: str) -> None:
     if any(map(body.get, ("previous_response_id", "conversation", "thread"))) or body.get("n") not in (None, 1):
         return
     used = [call.get(name) for call, name in _ids_in(body.get("messages") or body.get("input"))]
+    used += [as_sent(call.id) for call in earlier]  # they can still get a result, also if the prompt lacks them
     for index, (call, name) in enumerate(_ids_in(stored.get("body") or stored.get("frames"))):
         if call.get(name) and call[name] in used:
             call[name] = f"call_{key[:16]}_{index}"

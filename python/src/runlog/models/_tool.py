@@ -19,7 +19,7 @@ from .._steps._function_task import Options, perform
 from .._steps._scopes import escape
 from .._times import timeout_of
 from ._caller import run_of_caller, wait_for
-from ._matching import Use, durable_names, take_call, take_earlier_call
+from ._matching import Use, durable_names, refuse_if_asked, take_call, take_earlier_call
 from ._scopes import Scopes
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -127,6 +127,7 @@ class _Tool:
         except RunlogError as error:
             raise execution.fail(error) from None
         if match:
+            refuse_if_asked(execution, match)
             name, call_id = match.answer.step_of(match.call_id), None if match.answer.is_silent else match.call_id
         else:
             call_id = await take_earlier_call(execution, use)
