@@ -91,12 +91,22 @@ it("a tool runs neither in the run that asks, nor before the last approval", asy
   await next(async (run) => {
     const [{ tool_calls: [{ id: toolCallId }] }] = await apis.openai.ask(where, true, []); // the prompt lacks the open call with this id
     for (const id of ["ann", "bob"]) run.interrupt(id, { toolCallId });
-    await assert.rejects(charge({ euros: 5 }), { code: "not_approved" });
+    for (const _ of [1, 2]) await assert.rejects(charge({ euros: 5 }), { code: "not_approved" });
   });
   assert.equal((await next(() => charge({ euros: 5 }), answers({ ann: true }))).error.code, "not_approved");
   const resume = [...answers({ ann: true }).resume, ...["bob", "a"].map((interruptId) => ({ interruptId, status: "cancelled" }))];
   assert.deepEqual((await next(async (run) => (await charge({ euros: 5 }), resultsIn(run)), { resume })).result, ["denied", "paid 5"]);
   assert.deepEqual([(await next(() => charge({ euros: 7 }, { toolCallId: "a" }))).error.code, effects], ["not_approved", [5]]);
+});
+
+it("an id names the earlier call beside an equal new one, and only once", async () => {
+  const { next, charge, effects } = await asking({ a: 5 }), { url } = mock.script({ turns: [{ calls: [{ name: "charge", args: { euros: 5 } }] }] });
+  const { error } = await next(async () => {
+    await apis.openai.ask({ url, fetch: durableFetch }, true, []);
+    await charge({ euros: 5 }, { toolCallId: "a" });
+    await assert.rejects(charge({ euros: 5 }, { toolCallId: "a" }), /already/);
+  }, answers({ a: true }));
+  assert.deepEqual([error, (await next((run) => resultsIn(run))).result, effects], [undefined, ["paid 5", "No result"], [5]]);
 });
 
 it("an open question about a call without arguments does not stop other calls", async () => {

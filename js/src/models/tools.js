@@ -16,6 +16,8 @@ import { warnOutsideRuns } from "./owner.js";
 
 /**
  * @typedef {import("../steps/scope.js").Scope} Scope
+ * @typedef {NonNullable<ReturnType<typeof callerOf>>} Caller
+ * @typedef {import("./earlier-calls.js").EarlierCall} EarlierCall
  * @typedef {Object} Expected a call whose tool has not begun
  * @property {string} id in the conversation
  * @property {string} [sentId] the id that the library knows
@@ -94,7 +96,8 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     if (!caller) warnOutsideRuns("a durable tool");
     if (!caller) return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal });
     const runner = caller.scope.forUsers(), id = context.map(idIn).find((found) => typeof found === "string");
-    const call = takeCall(caller, name, args, id) ?? (await takeEarlierCall(caller, name, args, id));
+    const isOwn = id === undefined || caller.steps.hasCall(id) || callsOf(caller.scope).expected.some(({ sentId }) => sentId === id);
+    const call = (isOwn ? undefined : await takeEarlierById(caller, id)) ?? takeCall(caller, name, args, id) ?? (await takeEarlierByArguments(caller, name, args));
     if (call && !call.isSilent) return runner.tool(call.id, work, options).finally(() => unansweredIn(caller.steps).delete(call.id));
     return runner.step(`call:${call?.id ?? `${name}:${(await digest(canonical(args))).slice(0, 8)}`}`, work, options).catch(asToolResult);
   };
@@ -106,7 +109,7 @@ const idIn = (context) => context?.toolCallId ?? context?.agent?.toolCallId ?? c
 
 /**
  * takeCall returns the call that a tool answers, if the model has made one.
- * @param {NonNullable<ReturnType<typeof callerOf>>} caller
+ * @param {Caller} caller
  * @param {string} name
  * @param {unknown} args
  * @param {string | undefined} id
@@ -122,34 +125,56 @@ function takeCall({ steps, scope }, name, args, id) {
   if (call?.isDoubtful) {
     throw failRun(scope, "ambiguous_call", `Two answers of models have called ${name} with the same arguments, and the tools cannot tell the calls apart. Put each agent into a step with its own name.`);
   }
-  calls.expected = calls.expected.filter((expected) => expected !== call);
   if (call && steps.asksAbout(call.sentId || call.id)) throw notApproved(call.id, "pending");
+  calls.expected = calls.expected.filter((expected) => expected !== call);
   if (call) calls.begun.add(call.id);
   return call;
 }
 
+/** earlierCallsFor returns the calls of earlier runs that a tool can answer. @param {Caller} caller */
+const earlierCallsFor = async ({ steps, scope }) => (isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps));
+
 /**
- * takeEarlierCall returns the call of an earlier run that a tool answers. A program can also call a tool by itself, so the id or all
- * arguments must fit. It throws if the call lacks its approval, because the run that gets one would have the effect again.
- * @param {NonNullable<ReturnType<typeof callerOf>>} caller
+ * isFree reports whether no tool has taken an earlier call, also in a scope that this host has skipped.
+ * @param {Caller} caller
+ * @param {EarlierCall} call
+ */
+const isFree = ({ steps, scope }, { id }) => (steps.toolPlaces.get(id) ?? scope.prefix) === scope.prefix && !callsOf(scope).begun.has(id) && scope.countOf(`tool:${id}`) === 0;
+
+/**
+ * @param {Caller} caller
+ * @param {string} sentId
+ */
+async function takeEarlierById(caller, sentId) {
+  const calls = await earlierCallsFor(caller), id = (await shortIdOf(sentId)) ?? sentId, call = calls.find((one) => one.id === id || asSent(one.id) === id);
+  if (call && !isFree(caller, call)) throw new RunlogError("invalid_event", `This run has called the tool of ${call.id} already. To try again, use the option retry.`);
+  return call && takeEarlier(caller, call);
+}
+
+/**
+ * takeEarlierByArguments needs all arguments of a call, because a program can also call a tool by itself.
+ * @param {Caller} caller
  * @param {string} name
  * @param {unknown} given
- * @param {string | undefined} sentId
  */
-async function takeEarlierCall({ steps, scope }, name, given, sentId) {
-  if (isInTool(scope) || scope.isStopped || steps.isClosed) return undefined;
-  const calls = await earlierCallsOf(steps), id = (await shortIdOf(sentId)) ?? sentId, { begun } = callsOf(scope);
-  const free = calls.filter((call) => (steps.toolPlaces.get(call.id) ?? scope.prefix) === scope.prefix && !begun.has(call.id) && scope.countOf(`tool:${call.id}`) === 0);
-  const withId = calls.find((call) => call.id === id || asSent(call.id) === id);
-  const [call, ...others] = withId ? free.filter((other) => other === withId) : likeliest(free.filter((other) => other.name === name), given);
-  if (!call) return undefined;
+async function takeEarlierByArguments(caller, name, given) {
+  const [call, ...others] = likeliest((await earlierCallsFor(caller)).filter((one) => one.name === name && isFree(caller, one)), given);
   if (others.some(({ hasBegun }) => hasBegun !== call.hasBegun)) {
-    throw failRun(scope, "ambiguous_call", `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`);
+    throw failRun(caller.scope, "ambiguous_call", `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`);
   }
-  if (!call.hasBegun && (call.question ?? "approved") !== "approved") throw notApproved(call.id, call.question);
-  steps.toolPlaces.set(call.id, scope.prefix);
-  begun.add(call.id);
-  return { id: call.id, isSilent: false };
+  return call && takeEarlier(caller, call);
+}
+
+/**
+ * takeEarlier throws if a call lacks its approval, because the run that gets one would have the effect again.
+ * @param {Caller} caller
+ * @param {EarlierCall} call
+ */
+function takeEarlier({ steps, scope }, { id, hasBegun, question = "approved" }) {
+  if (!hasBegun && question !== "approved") throw notApproved(id, question);
+  steps.toolPlaces.set(id, scope.prefix);
+  callsOf(scope).begun.add(id);
+  return { id, isSilent: false };
 }
 
 /**
@@ -160,7 +185,7 @@ const notApproved = (id, state) => new RunlogError("not_approved", `The question
 
 /**
  * likeliest returns the earlier calls that fit equally well to the arguments of a tool.
- * @param {import("./earlier-calls.js").EarlierCall[]} calls
+ * @param {EarlierCall[]} calls
  * @param {unknown} given
  */
 function likeliest(calls, given) {

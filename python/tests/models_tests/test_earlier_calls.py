@@ -198,8 +198,8 @@ async def test_no_effect_in_the_asking_run_or_before_the_last_approval(stage: St
         [said] = await ask(model, "openai", [], stream=False)  # the prompt lacks the open call with this id
         for id in ("ann", "bob"):
             run.interrupt(id, tool_call_id=said.tool_calls[0].id)
-        with pytest.raises(runlog.RunlogError, match="is pending"):
-            await charge(5)
+            with pytest.raises(runlog.RunlogError, match="is pending"):
+                await charge(5)
 
     async def paying(run: runlog.Run) -> list[str]:
         await charge(5)
@@ -212,3 +212,16 @@ async def test_no_effect_in_the_asking_run_or_before_the_last_approval(stage: St
     assert (await stage.turn(paying, input)).result == ["denied", "paid 5"]
     assert (await stage.turn(lambda _: charge(7, tool_call_id="a"), status="failed")).error.code == "not_approved"
     assert ledger.entries() == ["paid 5"]
+
+
+async def test_an_id_names_the_earlier_call_and_only_once(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
+
+    async def agent(run: runlog.Run) -> None:
+        await asking(providers, {"b": 5}, "")(run)
+        await charge(5, tool_call_id="a")
+        with pytest.raises(runlog.RunlogError, match="already"):
+            await charge(5, tool_call_id="a")
+
+    await stage.turn(agent, answers({"a": True}))
+    assert ((await stage.turn(results_in)).result, ledger.entries()) == (["paid 5", "No result"], ["paid 5"])

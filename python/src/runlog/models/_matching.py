@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from .._call_ids import as_sent, logged_id
 from .._errors import RunlogError
 from .._steps._execution import Execution
+from .._steps._scopes import escape
 from .._values._annotations import to_json
 from .._warnings import warn_once
 from ._earlier_calls import EarlierCall, EarlierCalls
@@ -70,7 +71,42 @@ async def let_equal_calls_begin(scopes: Scopes, calls: Iterable[Call]) -> None:
         await asyncio.sleep(0.005)
 
 
-def take_call(scopes: Scopes, use: Use) -> Match | None:
+async def take_call(execution: Execution, use: Use) -> tuple[str, str | None]:
+    """Returns the escaped name of the step of a use, and the id of the call that gets its result.
+
+    It raises if the call lacks its approval, because the run that gets one would have the effect again.
+    """
+    scopes = Scopes.of(execution)
+    calls = [] if scopes.is_in_tool() else await EarlierCalls.of(execution).all()
+    if calls:
+        scopes.note_begun()  # `run.tool` can have taken one
+    free = [call for call in calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
+    named = next(
+        (call for call in calls if use.call_id and logged_id(use.call_id) in (call.id, as_sent(call.id))), None
+    )
+    try:
+        match = _own_call(scopes, use, needs_id=named is not None)
+        is_own = match or (not named and use.call_id in execution.calls)  # the model can be in another step
+        earlier = None if is_own else named or _likeliest([call for call in free if call.name == use.name], use)
+    except RunlogError as error:
+        raise execution.fail(error) from None
+    if match:
+        _refuse_if_asked(execution, match)
+        scopes.take(step := match.answer.step_of(match.call_id))
+        return step, None if match.answer.is_silent else match.call_id
+    if not earlier:
+        return escape(use.own_step), None
+    if earlier not in free:
+        advice = "To try again, use the option retry"
+        raise RunlogError("invalid_event", f"This run has called the tool of {earlier.id} already. {advice}.")
+    if not earlier.has_begun and earlier.question not in (None, "approved"):
+        raise _not_approved(earlier.id, earlier.question)
+    scopes.take(earlier.step)
+    scopes.call_ids.add(earlier.id)
+    return earlier.step, earlier.id
+
+
+def _own_call(scopes: Scopes, use: Use, *, needs_id: bool) -> Match | None:
     """Returns the open call with the most similar arguments. Among equal ones, it is the first of the newest answer.
 
     That is right if the library has dropped the other answers. It raises `ambiguous_call` if one of them is used later.
@@ -81,11 +117,12 @@ def take_call(scopes: Scopes, use: Use) -> Match | None:
         Match(answer, id, (not has_id, call.name != use.name, *_distance(_leaves(call.arguments), given)))
         for answer in answers
         for id, call in answer.calls.items()
-        if (has_id := use.call_id is not None and use.call_id == answer.sent_ids[id]) or call.name == use.name
+        if (has_id := use.call_id is not None and use.call_id == answer.sent_ids[id])
+        or (call.name == use.name and not needs_id)
     ]
     free = [match for match in matches if scopes.is_free(match.answer.step_of(match.call_id))]
     if not free:
-        if not matches and answers:
+        if not matches and answers and not needs_id:
             warn_once("the model has not called a tool %s. If it knows it by another name, set `name`", use.name)
         return None
     best = min(free, key=lambda match: match.distance)
@@ -95,39 +132,10 @@ def take_call(scopes: Scopes, use: Use) -> Match | None:
         warn_once("the arguments of the tool %s fit several calls of the model. So the calls get no result", use.name)
         return None
     _check_other_answers(scopes, best, free, use.name)
-    scopes.take(best.answer.step_of(best.call_id))
     return best
 
 
-async def take_earlier_call(execution: Execution, use: Use) -> str | None:
-    """Returns the id of the call of an earlier run that a use answers.
-
-    A program can also call a tool by itself, so the id or all arguments must fit. It raises if the call lacks its
-    approval, because the run that gets one would have the effect again.
-    """
-    scopes = Scopes.of(execution)
-    if scopes.is_in_tool():
-        return None
-    calls = await EarlierCalls.of(execution).all()
-    if calls:
-        scopes.note_begun()  # `run.tool` can have taken one
-    with_id = [call for call in calls if use.call_id and logged_id(use.call_id) in (call.id, as_sent(call.id))][:1]
-    free = [call for call in with_id or calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
-    if not with_id and use.call_id in execution.calls:  # the model was called in another step
-        return None
-    if not (best := free if with_id else _likeliest([call for call in free if call.name == use.name], use)):
-        return None
-    if len({call.has_begun for call in best}) > 1:
-        reason = f"Two calls of {use.name} have the same arguments, and an earlier run has begun one. {_ID_ADVICE}."
-        raise execution.fail(RunlogError("ambiguous_call", reason))
-    if not (call := best[0]).has_begun and call.question not in (None, "approved"):
-        raise _not_approved(call.id, call.question)
-    scopes.take(call.step)
-    scopes.call_ids.add(call.id)
-    return call.id
-
-
-def refuse_if_asked(execution: Execution, match: Match) -> None:
+def _refuse_if_asked(execution: Execution, match: Match) -> None:
     """The run that asks about a call must leave its tool to the run with the answer."""
     known = match.answer.sent_ids[match.call_id] or match.call_id
     if any(note.get("interrupt", {}).get("toolCallId") == known for note in execution.notes):
@@ -139,8 +147,8 @@ def _not_approved(call_id: str, state: str | None) -> RunlogError:
     return RunlogError("not_approved", f"The question about the call {call_id} is {state}. {advice}.")
 
 
-def _likeliest(calls: list[EarlierCall], use: Use) -> list[EarlierCall]:
-    """Returns the earlier calls that fit equally well to the arguments of a tool."""
+def _likeliest(calls: list[EarlierCall], use: Use) -> EarlierCall | None:
+    """A use needs all arguments of an earlier call, because a program can also call a tool by itself."""
     given = _leaves(use.arguments)
     distances = {call: _distance(_leaves(call.arguments), given) for call in calls}
     fitting = [call for call in calls if distances[call][0] == 0]
@@ -153,7 +161,11 @@ def _likeliest(calls: list[EarlierCall], use: Use) -> list[EarlierCall]:
     )
     if not group and any(call.question == "approved" for call in calls):
         warn_once("a tool has other arguments than its approved call, so that call gets no result. %s", _ID_ADVICE)
-    return [call for call in group if distances[call] == min(distances[other] for other in group)]
+    best = [call for call in group if distances[call] == min(distances[other] for other in group)]
+    if len({call.has_begun for call in best}) > 1:
+        reason = f"Two calls of {use.name} have the same arguments, and an earlier run has begun one. {_ID_ADVICE}."
+        raise RunlogError("ambiguous_call", reason)
+    return best[0] if best else None
 
 
 def _check_other_answers(scopes: Scopes, best: Match, free: list[Match], name: str) -> None:

@@ -9,18 +9,16 @@ from collections.abc import Awaitable, Callable
 from datetime import timedelta
 from typing import Any, TypeVar, overload
 
-from .._errors import RunlogError, StepFailed
+from .._errors import StepFailed
 from .._retry import Backoff, Retry
 from .._runtime._calling import call, in_loop
 from .._runtime._threads import context_of_caller
 from .._step import Step, current_step
 from .._steps._execution import Execution
 from .._steps._function_task import Options, perform
-from .._steps._scopes import escape
 from .._times import timeout_of
 from ._caller import run_of_caller, wait_for
-from ._matching import Use, durable_names, refuse_if_asked, take_call, take_earlier_call
-from ._scopes import Scopes
+from ._matching import Use, durable_names, take_call
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -122,16 +120,7 @@ class _Tool:
         async def function(step: Step) -> Any:
             return await work(step)
 
-        try:
-            match = take_call(Scopes.of(execution), use)
-        except RunlogError as error:
-            raise execution.fail(error) from None
-        if match:
-            refuse_if_asked(execution, match)
-            name, call_id = match.answer.step_of(match.call_id), None if match.answer.is_silent else match.call_id
-        else:
-            call_id = await take_earlier_call(execution, use)
-            name = escape(f"tool:{call_id}" if call_id else use.own_step)
+        name, call_id = await take_call(execution, use)
         try:
             return await perform(execution, name, function, dataclasses.replace(self._options, call_id=call_id))
         except StepFailed as failure:
