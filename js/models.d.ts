@@ -51,7 +51,7 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
  * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the model knows.
  * The call is found by its id if the library passes one, as in `charge(args, { toolCallId })`, or else by the name and the arguments.
  * After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need the id. The tool
- * throws `not_approved` if that call is denied or its question is still open.
+ * throws `not_approved` if that call has a question, and this run lacks the approval.
  * If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. If the tools still
  * cannot tell the calls apart, the run fails with `ambiguous_call`.
  * `fn` gets the library's further arguments after the step. The result passes through JSON, and an error becomes a `StepFailed`.

@@ -1,5 +1,6 @@
 // One run makes a call and asks. The run with the answer calls the tool.
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { it } from "node:test";
 import { cluster, mock, play } from "./stage.js";
 import { durableFetch, durableTool, historyFor } from "@runlog/client/models";
@@ -107,6 +108,25 @@ it("an id names the earlier call beside an equal new one, and only once", async 
     await assert.rejects(charge({ euros: 5 }, { toolCallId: "a" }), /already/);
   }, answers({ a: true }));
   assert.deepEqual([error, (await next((run) => resultsIn(run))).result, effects], [undefined, ["paid 5", "No result"], [5]]);
+});
+
+it("a late approval ends the history with a note, and no later run repeats the call", async () => {
+  const { next, charge, effects } = await asking({ a: 5 }), pay = () => charge({ euros: 5 }, { toolCallId: "a" });
+  await next((run) => run.step("chat", (step) => step.text("It is for pizza.")));
+  const { error } = await next(async (run) => {
+    await pay();
+    for (const [api, { list }] of Object.entries(apis)) assert.match(JSON.stringify((await historyFor(run, api, { model }))[list].at(-1)), /"user".*now got its result/);
+  }, answers({ a: true }));
+  assert.deepEqual([error, (await next(pay)).error?.code, effects], [undefined, "not_approved", [5]]);
+});
+
+it("a tool keeps the step and the key that commit 55acc7f4 has given it", async () => {
+  const { next } = await asking({ a: 5 }), keys = [], charge = durableTool("charge", (_, { key }) => keys.push(key));
+  const name = `call:charge:${hash("sha256", '{"euros":5}').slice(0, 8)}`;
+  const { runId } = await next((run, stop) => run.step(name, ({ key }) => (keys.push(key), stop())), answers({ a: true }));
+  await play(() => charge({ euros: 5 }).then(() => assert.fail("down")), { runId });
+  await next(() => charge({ euros: 5 }, { toolCallId: "a" }), answers({ a: true }));
+  assert.deepEqual(keys, Array(3).fill(keys[0]));
 });
 
 it("an open question about a call without arguments does not stop other calls", async () => {

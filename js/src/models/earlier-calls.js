@@ -24,6 +24,8 @@ import { objectsIn, parsed, textIn } from "./format.js";
 /** This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first state counts. */
 const states = /** @type {const} */ (["denied", "pending", "approved", "cancelled", "expired", "closed"]);
 
+const lateResult = "[An earlier tool call has now got its result.]";
+
 /** @type {WeakMap<Steps, Promise<EarlierCall[]>>} */
 const runs = new WeakMap();
 
@@ -42,12 +44,12 @@ export function earlierCallsOf(steps) {
 async function readCalls(steps) {
   const context = workingAgents.get(steps);
   await steps.ready();
-  const history = context?.messages ? undefined : await steps.history(), messages = objectsIn((history ?? context)?.messages), begun = steps.earlier.callIds;
+  const messages = objectsIn(context?.messages ?? (await steps.history()).messages), begun = steps.earlier.callIds;
   const isDenial = new Map(messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true]));
   const made = messages.filter(({ role }) => role === "assistant").reverse().map(({ toolCalls }) => objectsIn(toolCalls));
   const open = made.flat().filter(({ id }) => begun.has(id) || (isDenial.get(id) ?? true));
   if (open.length === 0) return [];
-  const { interrupts, resume } = history ?? (await steps.history()), answers = objectsIn(resume), asked = await statesOf(interrupts, answers, made.flat());
+  const { interrupts, resume } = await steps.history(), answers = objectsIn(resume), asked = await statesOf(interrupts, answers, made.flat());
   for (const { begin = "" } of steps.past.records) {
     for (const { id } of open) if (`/${begin}`.endsWith(`/tool:${escaped(id)}#1`)) steps.toolPlaces.set(id, begin.slice(0, begin.lastIndexOf("/") + 1));
   }
@@ -56,6 +58,19 @@ async function readCalls(steps) {
     question: states.find((state) => asked.some((one) => one.call === call && one.state === state)),
     hasBegun: begun.has(call.id), isDue: answers.length > 0 || made[0].includes(call), hasDenial: isDenial.get(call.id) ?? false,
   }));
+}
+
+/**
+ * unansweredQuestionAbout returns the state of the question about a call with a result, unless this run answers it.
+ * @param {Steps} steps
+ * @param {string} id
+ */
+export async function unansweredQuestionAbout(steps, id) {
+  const reading = steps.history().catch((error) => (hasCode(error, "forbidden") ? { interrupts: [], resume: [] } : Promise.reject(error)));
+  void steps.track(reading);
+  const { interrupts, resume } = await steps.keep(() => reading);
+  const state = (await statesOf(interrupts, objectsIn(resume), [{ id }])).findLast(({ call }) => call)?.state;
+  return ["pending", "expired", "closed"].find((unanswered) => unanswered === state);
 }
 
 /**
@@ -103,6 +118,7 @@ export async function settleCalls(steps, scope) {
 
 /**
  * takeResults gives the calls of an export the results of a later, whole export. Results that were only shortened stay.
+ * If the chat has gone on since a call, a note ends the export, because providers reject a prompt that ends with an answer.
  * @param {Json[]} exported
  * @param {Json[]} later
  */
@@ -113,6 +129,7 @@ export function takeResults(exported, later) {
   for (const result of resultsIn(exported)) {
     const newer = results.get(idOf(result)), [start, rest] = textIn(result.content).split(/ \[… \d+ characters cut\]/);
     if (!newer || (rest !== undefined && textIn(newer.content).startsWith(start))) continue;
+    if (textIn(newer.content) !== start && exported.at(-1)?.role === "assistant") exported.push({ role: "user", content: [{ type: "text", text: lateResult }] });
     delete result.is_error;
     Object.assign(result, newer);
   }

@@ -9,7 +9,7 @@ import { StepInterrupted } from "../steps/errors.js";
 import { interruptedResult } from "../steps/events.js";
 import { callerOf } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
-import { earlierCallsOf } from "./earlier-calls.js";
+import { earlierCallsOf, unansweredQuestionAbout } from "./earlier-calls.js";
 import { failRun } from "./failure.js";
 import { canonical, parsed } from "./format.js";
 import { warnOutsideRuns } from "./owner.js";
@@ -97,11 +97,14 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     if (!caller) return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal });
     const runner = caller.scope.forUsers(), id = context.map(idIn).find((found) => typeof found === "string");
     const isOwn = id === undefined || caller.steps.hasCall(id) || callsOf(caller.scope).expected.some(({ sentId }) => sentId === id);
-    const call = (isOwn ? undefined : await takeEarlierById(caller, id)) ?? takeCall(caller, name, args, id) ?? (await takeEarlierByArguments(caller, name, args));
+    const call = (isOwn ? undefined : await takeEarlierById(caller, id, await ownStepOf(name, args))) ?? takeCall(caller, name, args, id) ?? (await takeEarlierByArguments(caller, name, args));
     if (call && !call.isSilent) return runner.tool(call.id, work, options).finally(() => unansweredIn(caller.steps).delete(call.id));
-    return runner.step(`call:${call?.id ?? `${name}:${(await digest(canonical(args))).slice(0, 8)}`}`, work, options).catch(asToolResult);
+    return runner.step(call ? `call:${call.id}` : await ownStepOf(name, args), work, options).catch(asToolResult);
   };
 };
+
+/** ownStepOf names the step of a tool that answers no call. @param {string} name @param {unknown} args */
+const ownStepOf = async (name, args) => `call:${name}:${(await digest(canonical(args))).slice(0, 8)}`;
 
 /** idIn finds the id of the call in what a library passes beside the arguments. @param {any} context */
 const idIn = (context) => context?.toolCallId ?? context?.agent?.toolCallId ?? context?.toolCall?.callId ?? context?.toolCall?.id
@@ -144,11 +147,14 @@ const isFree = ({ steps, scope }, { id }) => (steps.toolPlaces.get(id) ?? scope.
 /**
  * @param {Caller} caller
  * @param {string} sentId
+ * @param {string} ownStep
  */
-async function takeEarlierById(caller, sentId) {
+async function takeEarlierById(caller, sentId, ownStep) {
   const calls = await earlierCallsFor(caller), id = (await shortIdOf(sentId)) ?? sentId, call = calls.find((one) => one.id === id || asSent(one.id) === id);
   if (call && !isFree(caller, call)) throw new RunlogError("invalid_event", `This run has called the tool of ${call.id} already. To try again, use the option retry.`);
-  return call && takeEarlier(caller, call);
+  if (call) return takeEarlier(caller, call, ownStep);
+  const state = !isInTool(caller.scope) && (await unansweredQuestionAbout(caller.steps, id));
+  if (state) throw notApproved(id, state);
 }
 
 /**
@@ -158,19 +164,23 @@ async function takeEarlierById(caller, sentId) {
  * @param {unknown} given
  */
 async function takeEarlierByArguments(caller, name, given) {
-  const [call, ...others] = likeliest((await earlierCallsFor(caller)).filter((one) => one.name === name && isFree(caller, one)), given);
+  const [calls, ownStep] = await Promise.all([earlierCallsFor(caller), ownStepOf(name, given)]);
+  const [call, ...others] = likeliest(calls.filter((one) => one.name === name && isFree(caller, one)), given);
   if (others.some(({ hasBegun }) => hasBegun !== call.hasBegun)) {
     throw failRun(caller.scope, "ambiguous_call", `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`);
   }
-  return call && takeEarlier(caller, call);
+  return call && takeEarlier(caller, call, ownStep);
 }
 
 /**
  * takeEarlier throws if a call lacks its approval, because the run that gets one would have the effect again.
  * @param {Caller} caller
  * @param {EarlierCall} call
+ * @param {string} ownStep commit 55acc7f4 has run the tool as this step, which must keep its key
  */
-function takeEarlier({ steps, scope }, { id, hasBegun, question = "approved" }) {
+function takeEarlier({ steps, scope }, { id, hasBegun, question = "approved" }, ownStep) {
+  const next = scope.nextName(ownStep);
+  if (!hasBegun && !steps.toolPlaces.has(id) && (scope.past.attemptsOf(next) > 0 || steps.earlier.step(next))) return undefined;
   if (!hasBegun && question !== "approved") throw notApproved(id, question);
   steps.toolPlaces.set(id, scope.prefix);
   callsOf(scope).begun.add(id);

@@ -67,6 +67,8 @@ export class Steps {
   returnsEvents = false;
   /** @type {(() => void) | undefined} */
   #unfollow;
+  /** @type {Promise<import("../../index.js").History & { resume: unknown }> | undefined} */
+  #history;
   /** What the caller of the run gets in place of the result of a framework. @type {WeakMap<object, () => unknown>} */
   answers = new WeakMap();
   /** The prefix of the scope in which the tool of a call was called, by the id of the call. @type {Map<string, string>} */
@@ -159,9 +161,9 @@ export class Steps {
   }
 
   /** history returns the messages, the questions and the answers with which the run has begun, as the log has them. */
-  async history() {
-    const history = await readQuestion(this.#nodes, this.#hold);
-    return { ...history, resume: history.interrupts.length > 0 ? (await readInput(this.#nodes, this.#hold))?.resume : [] };
+  history() {
+    return (this.#history ??= readQuestion(this.#nodes, this.#hold).then(async (history) =>
+      ({ ...history, resume: history.interrupts.length > 0 ? (await readInput(this.#nodes, this.#hold))?.resume : [] })));
   }
 
   /** position returns the present end of the run's log. @returns {Promise<import("../history.js").Position>} */

@@ -1,6 +1,7 @@
 """One run makes a call and asks. The run with the answer calls the tool."""
 
 import asyncio
+import hashlib
 import json
 import re
 from collections.abc import Iterable
@@ -225,3 +226,30 @@ async def test_an_id_names_the_earlier_call_and_only_once(stage: Stage, provider
 
     await stage.turn(agent, answers({"a": True}))
     assert ((await stage.turn(results_in)).result, ledger.entries()) == (["paid 5", "No result"], ["paid 5"])
+
+
+async def test_a_late_approval_and_a_later_run(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
+    await stage.turn(lambda run: run.step("chat", lambda step: step.text("It is for pizza.")))
+
+    async def agent(run: runlog.Run) -> None:
+        await charge(5, tool_call_id="a")
+        for format in FORMATS:
+            [items] = (await history_for(run, format, model="m")).values()
+            assert re.search(r"'user'.*now got its result", str(items[-1]))
+
+    await stage.turn(agent, answers({"a": True}))
+    assert ((await stage.turn(agent, status="failed")).error.code, ledger.entries()) == ("not_approved", ["paid 5"])
+
+
+async def test_a_tool_keeps_the_key_of_commit_55acc7f4(stage: Stage, providers: Providers) -> None:
+    await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
+    keys, name = [], "call:charge:" + hashlib.sha256(b'{"euros": 5}').hexdigest()[:8]
+
+    async def noting(euros: int) -> None:
+        keys.append(tool_key())
+        raise RuntimeError(f"the bank refuses {euros} euros")
+
+    await stage.turn(lambda run: run.step(name, lambda _: noting(5)), answers({"a": True}), "failed")
+    await stage.turn(lambda _: durable_tool(name="charge")(noting)(5), answers({"a": True}), "failed")
+    assert keys == keys[:1] * 2

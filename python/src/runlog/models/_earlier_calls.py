@@ -18,6 +18,7 @@ from ._wire import objects_in, texts_of
 
 # This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first counts.
 _STATES = ("denied", "pending", "approved", "cancelled", "expired", "closed")
+_LATE_RESULT = "[An earlier tool call has now got its result.]"
 _CUT = re.compile(r" \[… \d+ characters cut\]")
 
 
@@ -66,6 +67,14 @@ class EarlierCalls:
                     self._calls = []
             return self._calls
 
+    async def unanswered_question_about(self, call_id: str) -> str | None:
+        """Returns the state of the question about a call with a result, unless this run answers it."""
+        answered = (one.get("toolCallId") for one in objects_in(self._execution.branch["messages"]))
+        async with self._lock:
+            asked = await self._read_questions([call_id]) if call_id in answered else []
+        state = next((state for id, state in asked if id), None)
+        return state if state in ("pending", "expired", "closed") else None
+
     async def settle(self) -> Json | None:
         """Gives the denied calls their results. If the run can have given any, it returns up to where the log has them.
 
@@ -99,7 +108,7 @@ class EarlierCalls:
         said = enumerate(one for one in reversed(messages) if one.get("role") == "assistant")
         made = {call.get("id", ""): (age, call) for age, one in said for call in objects_in(one.get("toolCalls"))}
         unanswered = [id for id in made if id in begun or id not in answered]
-        asked, calls = await self._read_questions([*made]) if unanswered else set(), []
+        asked, calls = await self._read_questions([*made]) if unanswered else [], []
         for id in unanswered:
             age, call = made[id]
             name, arguments = ((call.get("function") or {}).get(member, "") for member in ("name", "arguments"))
@@ -107,24 +116,29 @@ class EarlierCalls:
             calls.append(EarlierCall(id, name, arguments, question, id in begun, journal.has_answers or age == 0))
         return calls
 
-    async def _read_questions(self, call_ids: list[str]) -> set[tuple[str | None, str]]:
-        """Returns the call and the state of each question. If a provider uses an id again, the newest call counts."""
+    async def _read_questions(self, call_ids: list[str]) -> list[tuple[str | None, str]]:
+        """Returns the call and the state of each question, the newest first. A reused id names its newest call."""
         execution, hold, journal = self._execution, self._execution.hold, self._execution.journal
         given = (journal.started or {})["input"]["resume"] if journal.has_answers else ()
-        answers, found = {one["interruptId"]: one for one in given}, set()
+        answers, found = {one["interruptId"]: one for one in given}, []
         for asked in reversed(await read_questions_before(execution.nodes, hold.thread_id, hold.first_run_id)):
             named = logged_id(asked["interrupt"].get("toolCallId") or "")
             call_id = next((id for id in call_ids if named in (id, as_sent(id))), None)
-            found.add((call_id, _state_of(asked, answers.pop(asked["interruptId"], None))))
+            found.append((call_id, _state_of(asked, answers.pop(asked["interruptId"], None))))
         return found
 
 
 def take_results(exported: list[Json], later: list[Json]) -> None:
-    """Gives the calls of an export the results of a later, whole export. Results that were only shortened stay."""
+    """Gives the calls of an export the results of a later, whole export. Results that were only shortened stay.
+
+    If the chat has gone on since a call, a note ends the export: providers reject a prompt that ends with an answer.
+    """
     results = _results_in(later)
     for id, result in _results_in(exported).items():
         start, *rest = _CUT.split(_text_of(result))
         if id in results and not (rest and _text_of(results[id]).startswith(start)):
+            if _text_of(results[id]) != start and exported[-1]["role"] == "assistant":
+                exported.append({"role": "user", "content": [{"type": "text", "text": _LATE_RESULT}]})
             result.pop("is_error", None)
             result |= results[id]
 

@@ -78,6 +78,8 @@ async def take_call(execution: Execution, use: Use) -> tuple[str, str | None]:
     """
     scopes = Scopes.of(execution)
     calls = [] if scopes.is_in_tool() else await EarlierCalls.of(execution).all()
+    if use.call_id and not scopes.is_in_tool():
+        await _refuse_if_answered(execution, logged_id(use.call_id), calls)
     if calls:
         scopes.note_begun()  # `run.tool` can have taken one
     free = [call for call in calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
@@ -94,7 +96,7 @@ async def take_call(execution: Execution, use: Use) -> tuple[str, str | None]:
         _refuse_if_asked(execution, match)
         scopes.take(step := match.answer.step_of(match.call_id))
         return step, None if match.answer.is_silent else match.call_id
-    if not earlier:
+    if not earlier or _has_begun_as_own_step(execution, use, earlier):
         return escape(use.own_step), None
     if earlier not in free:
         advice = "To try again, use the option retry"
@@ -133,6 +135,21 @@ def _own_call(scopes: Scopes, use: Use, *, needs_id: bool) -> Match | None:
         return None
     _check_other_answers(scopes, best, free, use.name)
     return best
+
+
+async def _refuse_if_answered(execution: Execution, call_id: str, calls: list[EarlierCall]) -> None:
+    """The run with the approval has had the effect of a call that has its result."""
+    is_open = call_id in Scopes.of(execution).call_ids or any(call_id in (one.id, as_sent(one.id)) for one in calls)
+    if not is_open and (state := await EarlierCalls.of(execution).unanswered_question_about(call_id)):
+        raise _not_approved(call_id, state)
+
+
+def _has_begun_as_own_step(execution: Execution, use: Use, call: EarlierCall) -> bool:
+    """Commit 55acc7f4 has run the tool of an earlier call as such a step, which must keep its key."""
+    journal, prefix, own = execution.journal, Scopes.of(execution).current().prefix, escape(use.own_step)
+    name = f"{prefix}{own}#{execution.scopes.count_of(own) + 1}"
+    has_tool_step = call.has_begun or f"{prefix}{call.step}#1" in journal.begun
+    return not has_tool_step and (name in journal.begun or name in journal.earlier.others)
 
 
 def _refuse_if_asked(execution: Execution, match: Match) -> None:

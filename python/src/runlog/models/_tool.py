@@ -52,7 +52,7 @@ def durable_tool(
     knows, by default that of the function. The other options are those of `Run.tool`.
 
     After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need a
-    parameter `tool_call_id`. The tool raises `not_approved` if that call is denied or its question is still open.
+    parameter `tool_call_id`. The tool raises `not_approved` if that call has a question that this run has not approved.
 
     If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. If
     the tools still cannot tell the calls apart, the run fails with `ambiguous_call`.
