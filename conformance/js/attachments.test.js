@@ -8,7 +8,7 @@ import * as aiSdk from "@runlog/client/ai-sdk";
 import { createDurableFetch, historyFor } from "@runlog/client/models";
 import * as tanstack from "@runlog/client/tanstack";
 import { call, inTurn, text, unique } from "./scripted-model.js";
-import { cluster, log } from "./shared-cluster.js";
+import { cluster, log } from "../../js/tests/shared-cluster.js";
 import { say } from "./tanstack-features.js";
 
 /** @type {Record<string, Array<{ send: string, prompt: string, error?: string, fallback?: string }>>} */

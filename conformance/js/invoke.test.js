@@ -5,7 +5,7 @@ import { invoke, toModelMessages, toUIMessages } from "@runlog/client/ai-sdk";
 import { eventsOf, recordsOf, startHost } from "../../js/tests/hosts.js";
 import { until } from "../../js/tests/stage.js";
 import { call, finish, inTurn, overloaded, scripted, text, unique } from "./scripted-model.js";
-import { cluster, log } from "./shared-cluster.js";
+import { cluster, log } from "../../js/tests/shared-cluster.js";
 
 /** @typedef {import("@runlog/client").RecordContext} Run */
 

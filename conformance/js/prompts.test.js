@@ -7,7 +7,7 @@ import * as aiSdk from "@runlog/client/ai-sdk";
 import * as tanstack from "@runlog/client/tanstack";
 import { assertEachBeginsWithTheLast } from "./comparison.js";
 import { call, finish, inTurn, text, unique } from "./scripted-model.js";
-import { cluster, log } from "./shared-cluster.js";
+import { cluster, log } from "../../js/tests/shared-cluster.js";
 import { toolOf } from "./tanstack-agent.js";
 import { say } from "./tanstack-features.js";
 

@@ -1,21 +1,8 @@
 import assert from "node:assert/strict";
-import { after, before, it } from "node:test";
+import { it } from "node:test";
 import { runlog } from "../index.js";
-import { startCluster, until } from "./stage.js";
-
-/** @type {Awaited<ReturnType<typeof startCluster>>} */
-let cluster;
-/** @type {import("../index.js").Runlog} */
-let log;
-const alive = setInterval(() => {}, 1000);
-before(async () => {
-  cluster = await startCluster();
-  log = runlog(cluster.urls);
-});
-after(async () => {
-  clearInterval(alive);
-  await cluster.stop();
-});
+import { cluster, log } from "./shared-cluster.js";
+import { until } from "./stage.js";
 
 /** @param {string} id @param {string} content */
 const question = (id, content) => ({ messages: [{ id, role: "user", content }] });

@@ -1,26 +1,12 @@
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import { setImmediate as later } from "node:timers/promises";
 import { StepFailed, StepInterrupted, runlog } from "../index.js";
-import { eventsOf, killHosts, recordsOf, startHost, steady, wholeRecordsOf } from "./hosts.js";
-import { failingFetch, random, startCluster, until } from "./stage.js";
+import { eventsOf, recordsOf, startHost, steady, wholeRecordsOf } from "./hosts.js";
+import { cluster, log } from "./shared-cluster.js";
+import { failingFetch, random, until } from "./stage.js";
 
 /** @typedef {import("../index.js").RecordContext} Run */
-
-/** @type {Awaited<ReturnType<typeof startCluster>>} */
-let cluster;
-/** @type {import("../index.js").Runlog} */
-let log;
-const alive = setInterval(() => {}, 1000);
-before(async () => {
-  cluster = await startCluster();
-  log = runlog(cluster.urls);
-});
-after(async () => {
-  clearInterval(alive);
-  await killHosts();
-  await cluster.stop();
-});
 
 /**
  * @param {string} runId

@@ -1,12 +1,12 @@
 // A test file that imports this module has one cluster for all its tests.
 import { after, before } from "node:test";
-import { runlog } from "@runlog/client";
-import { killHosts } from "../../js/tests/hosts.js";
-import { startCluster } from "../../js/tests/stage.js";
+import { runlog } from "../index.js";
+import { killHosts } from "./hosts.js";
+import { startCluster } from "./stage.js";
 
-/** @type {import("../../js/tests/stage.js").Cluster} */
+/** @type {import("./stage.js").Cluster} */
 export let cluster;
-/** @type {import("@runlog/client").Runlog} */
+/** @type {import("../index.js").Runlog} */
 export let log;
 
 const alive = setInterval(() => {}, 1000);
