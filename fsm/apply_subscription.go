@@ -79,11 +79,14 @@ func linkNow(tx *transaction, s *stored.Subscription, name event.StreamName) err
 		return nil
 	}
 	l := &stored.Link{Explicit: true}
-	switch from, err := findStream(tx, name); {
-	case err == nil:
-		l.Acked, l.Tail = from.Tail, from.Tail
-	case !errors.Is(err, event.ErrStreamNotFound) && !errors.Is(err, event.ErrStreamGone):
+	switch from, err := tx.state.streamLookup.findStream(name); {
+	case errors.Is(err, event.ErrStreamNotFound):
+	case err != nil:
 		return err
+	case from.Overdue(tx.clocks()): // it counts as deleted, but a node that starts would find its tail
+		tx.changes.SetPair(stored.LateLinkKey(s.SID, from.SID), l.Encode())
+	case !from.Gone:
+		l.Acked, l.Tail = from.Tail, from.Tail
 	}
 	s.Links[name] = l
 	linkChanged(tx, s, name, l)

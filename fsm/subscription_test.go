@@ -131,6 +131,24 @@ func TestWakeLapses(t *testing.T) {
 	}
 }
 
+// A stream whose time is over stays in the state until the leader's verdict. A subscription that names it in this time has
+// nothing to deliver, also after a restart. An earlier subscription still has its messages.
+func TestSubscriptionToAnExpiredStream(t *testing.T) {
+	t.Parallel()
+	config := event.SubscriptionConfig{Type: event.SubscriptionPullWake, Streams: []event.StreamName{"a"}, WakeStream: "wakes", LeaseMs: 1000}
+	everywhere(t, func(m *machine) {
+		m.doAt(noon, &event.Subscribe{ID: "early", Config: config}, &event.CreateStream{Name: "a", ExpiresAt: ptr(noon + 1), Messages: message("one")})
+		m.doAt(noon+1, &event.Subscribe{ID: "late", Config: config})
+	}, func(m *machine, where string) {
+		if early, late := m.subscription(t, "early").Streams[0], m.subscription(t, "late").Streams[0]; early.Tail != 1 || late.Tail != 0 {
+			t.Errorf("%s: the early one has %+v, and the late one %+v", where, early, late)
+		}
+		if r := m.do(t, event.ClaimWake{ID: "late", Worker: "w"})[0]; !errors.Is(r.Refusal, event.ErrNothingPending) {
+			t.Errorf("%s: a worker gets %v", where, r.Refusal)
+		}
+	})
+}
+
 func TestMatchSegments(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

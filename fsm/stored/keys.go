@@ -31,7 +31,7 @@ const (
 	KeyExpiring   = 'X' // X <sid>              → nothing: a plain stream that ends by itself
 
 	KeySubscription = 'S' // S <id>             → a subscription; S alone: the cluster's signing keys
-	keySubscribed   = 'Q' // Q <sid> <name>     → what a subscription has acknowledged of a stream
+	keySubscribed   = 'Q' // Q <sid> <name>     → what a subscription has acknowledged of a stream; see also LateLinkKey
 	keyThreadHead   = 'T' // T <thread hash 16> → a thread's head; T <thread hash 16> <ordinal 8> → the stream id of its run, nothing when deleted
 	KeyActivity     = 'w' // w <~time 8> <thread hash 16> → thread id: threads by last activity
 	keyInterrupt    = 'i' // i <thread hash 16> <id hash 16> → an interrupt; nothing when forgotten
@@ -115,9 +115,15 @@ func SubscriptionKey(id event.SubscriptionID) []byte {
 	return append([]byte{KeySubscription}, id...)
 }
 
-// LinkKey is the key of what a subscription acknowledged of a stream.
+// LinkKey is the key of what a subscription acknowledged of a stream; see also LateLinkKey.
 func LinkKey(sid StreamID, name event.StreamName) []byte {
 	return append(LogKey(keySubscribed, sid), name...)
+}
+
+// LateLinkKey returns the key which says that a stream's time was already over when a subscription named it. Older versions
+// skip the key, because it begins with the id of no subscription. It is not part of the state hash.
+func LateLinkKey(subscription, stream StreamID) []byte {
+	return append(LogKey(keySubscribed, stream), subscription[:]...)
 }
 
 func lockKey(name event.LockName) []byte {

@@ -207,15 +207,15 @@ func (res *Resident) loadSubscriptions(txn *badger.Txn) error {
 		name := event.StreamName(key[17:])
 		l, err := decodeLink(value)
 		if err == nil {
-			l.Tail, err = res.streamTail(txn, name)
+			l.Tail, err = res.linkedTail(txn, s, name)
 		}
 		s.Links[name] = l
 		return err
 	})
 }
 
-// streamTail returns the tail of the stream of that name; 0 when there is none.
-func (res *Resident) streamTail(txn *badger.Txn, name event.StreamName) (event.Offset, error) {
+// linkedTail returns the tail of a stream that a subscription watches. It is 0 if the stream does not exist for the subscription.
+func (res *Resident) linkedTail(txn *badger.Txn, sub *Subscription, name event.StreamName) (event.Offset, error) {
 	if !res.StreamNames.Has(FingerprintOf(name)) {
 		return 0, nil
 	}
@@ -233,6 +233,11 @@ func (res *Resident) streamTail(txn *badger.Txn, name event.StreamName) (event.O
 	s, err := DecodeStream(value)
 	if err != nil || s.Gone {
 		return 0, err
+	}
+	if s.Expires() {
+		if _, late, err := badgerdb.LookUp(txn, LateLinkKey(sub.SID, n.SID)); late || err != nil {
+			return 0, err
+		}
 	}
 	return s.Tail, nil
 }
