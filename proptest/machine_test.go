@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
@@ -200,12 +199,10 @@ func (l *machineLaw) checkLost(t *rapid.T, id event.RunID, r *modelRun, run even
 func TestMachineAgreesWithModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		m, err := fsm.Open(fsm.Config{InMemory: true, FlushInterval: time.Hour, Fatal: func(err error) { panic(err) }})
-		if err != nil {
-			t.Fatal(err)
-		}
+		m := memory(t)
 		defer m.Close()
 		l := &machineLaw{m: m, model: newModel()}
+		l.apply(t, event.RaiseLevel{Level: event.LevelCurrent}, "ok")
 		t.Repeat(map[string]func(*rapid.T){
 			"append": func(t *rapid.T) {
 				a := drawAppend(t, l.model)

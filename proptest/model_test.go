@@ -156,7 +156,7 @@ func (r *modelRun) write(b *event.Batch) string {
 
 // legal checks a whole run by the documented rules, for the events that the generators draw.
 func legal(events []string, strict bool) bool {
-	open, used, results := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	open, results := map[string]bool{}, map[string]bool{}
 	for i, raw := range events {
 		e := gjson.Parse(raw)
 		kind, id := e.Get("type").Str, e.Get("messageId").Str
@@ -173,16 +173,16 @@ func legal(events []string, strict bool) bool {
 		ok := true
 		switch kind {
 		case "TEXT_MESSAGE_START":
-			ok = !used[id]
-			used[id], open[id] = true, true
+			ok = !open[id]
+			open[id] = true
 		case "TEXT_MESSAGE_CONTENT":
 			ok = open[id]
 		case "TEXT_MESSAGE_END":
 			ok = open[id]
 			delete(open, id)
 		case "TOOL_CALL_START":
-			ok = !used[call]
-			used[call], open[call] = true, true
+			ok = !open[call]
+			open[call], results[call] = true, false // after a result, the id names a new call
 		case "TOOL_CALL_END":
 			ok = open[call]
 			delete(open, call)

@@ -29,11 +29,17 @@ type threadModelRun struct {
 	id      event.RunID
 	events  int
 	ended   bool
+	how     string // it has ended
 	deleted bool
 	answers []string
 }
 
-type modelInterrupt struct{ by, answerer event.RunID }
+type modelInterrupt struct {
+	by, answerer event.RunID
+	cancelled    bool // by the cluster
+}
+
+func (i *modelInterrupt) pending() bool { return i.answerer == "" && !i.cancelled }
 
 func (m *threadModel) tell(kind event.ChangeKind, r *threadModelRun) {
 	m.changes = append(m.changes, fmt.Sprint(kind, " ", r.id, " ", r.events))
@@ -42,7 +48,7 @@ func (m *threadModel) tell(kind event.ChangeKind, r *threadModelRun) {
 // begin creates a run that answers ids. It returns false if one of them is not pending.
 func (m *threadModel) begin(id event.RunID, answers []string) bool {
 	for _, a := range answers {
-		if i := m.asked[a]; i == nil || i.answerer != "" {
+		if i := m.asked[a]; i == nil || !i.pending() {
 			return false
 		}
 	}
@@ -60,7 +66,7 @@ func (m *threadModel) begin(id event.RunID, answers []string) bool {
 // answered are pending again.
 func (m *threadModel) end(r *threadModelRun, how string) {
 	r.events++
-	r.ended = true
+	r.ended, r.how = true, how
 	kind := event.ChangeEnded
 	switch how {
 	case "i", "j":
@@ -76,13 +82,41 @@ func (m *threadModel) end(r *threadModelRun, how string) {
 	m.tell(kind, r)
 }
 
-func (m *threadModel) delete(r *threadModelRun) {
-	r.deleted = true
+// delete removes a run with its questions, and cancels the questions that need it. It returns false if an open run has the
+// answer to one of those.
+func (m *threadModel) delete(r *threadModelRun) bool {
+	for _, i := range m.asked {
+		if i.answerer != "" && !m.runs[m.place(i.answerer)].ended && m.needs(i, r) {
+			return false
+		}
+	}
 	for id, i := range m.asked {
 		if i.by == r.id {
 			delete(m.asked, id)
+		} else if i.pending() && m.needs(i, r) {
+			i.cancelled = true
 		}
 	}
+	r.deleted = true
+	return true
+}
+
+// needs reports whether an answer needs a run to learn that the tool of its question may have run.
+func (m *threadModel) needs(i *modelInterrupt, r *threadModelRun) bool {
+	lostAnswer := func(r *threadModelRun) bool { return !r.deleted && r.how == "fail" && len(r.answers) > 0 }
+	completed := func(r *threadModelRun) bool { return !r.deleted && r.how == "ok" }
+	switch at, asked := m.place(r.id), m.place(i.by); {
+	case at > asked:
+		return lostAnswer(r)
+	case at == asked:
+		return slices.ContainsFunc(m.runs[at:m.place(i.answerer)], lostAnswer)
+	default: // the question can repeat an older one
+		return slices.ContainsFunc(m.runs[at:asked], lostAnswer) && !slices.ContainsFunc(m.runs[at:asked], completed)
+	}
+}
+
+func (m *threadModel) place(id event.RunID) int {
+	return slices.IndexFunc(m.runs, func(r *threadModelRun) bool { return r.id == id })
 }
 
 // threadLaw sends the same commands to a state machine and to the model. log has the input for a second state
@@ -204,7 +238,7 @@ func (l *threadLaw) checkInterrupts(t *rapid.T, got []event.Interrupt) {
 	}
 	for _, i := range got {
 		want := l.model.asked[i.InterruptID]
-		if want == nil || i.RunID != want.by || i.ByRunID != want.answerer || (i.Status == event.InterruptPending) != (want.answerer == "") {
+		if want == nil || i.RunID != want.by || i.ByRunID != want.answerer || (i.Status == event.InterruptPending) != want.pending() {
 			t.Fatalf("%+v, want %+v", i, want)
 		}
 	}
@@ -272,13 +306,15 @@ func TestThreadLaw(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := &threadLaw{m: memory(t), model: &threadModel{asked: map[string]*modelInterrupt{}}}
 		defer l.m.Close()
+		l.apply(t, event.RaiseLevel{Level: event.LevelCurrent})
 		t.Repeat(map[string]func(*rapid.T){
 			"begin two": l.beginTwo,
 			"end":       l.end,
 			"delete": func(t *rapid.T) {
 				r := l.pick(t, true)
-				l.apply(t, event.DeleteRun{Run: r.id})
-				l.model.delete(r)
+				if refusal := l.apply(t, event.DeleteRun{Run: r.id})[0].Refusal; (refusal == nil) != l.model.delete(r) {
+					t.Fatalf("deleting %s gets %v", r.id, refusal)
+				}
 			},
 			"flush": func(t *rapid.T) {
 				if err := l.m.Flush(context.Background()); err != nil {
