@@ -4,20 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"github.com/runlog/runlog/event"
 )
-
-func genAccessCommand(t *rapid.T) event.Command {
-	id := event.KeyID(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "key"))
-	creator := event.KeyID(rapid.SampledFrom([]string{"", "a"}).Draw(t, "creator"))
-	return rapid.SampledFrom([]event.Command{
-		&event.CreateKey{ID: id, Creator: creator, Public: event.PublicKey{1}}, event.RotateKey{ID: id, Public: event.PublicKey{2}, OldUntil: 1 << 50},
-		event.RevokeKey{ID: id}, event.ForgetKeys{},
-		&event.OwnedSubscribe{Owner: id, Subscribe: event.Subscribe{ID: "s-" + event.SubscriptionID(id), Config: event.SubscriptionConfig{Type: event.SubscriptionWebhook, Pattern: "*", LeaseMs: 1000}}},
-	}).Draw(t, "access command")
-}
 
 func keys(m *machine) string {
 	var ids []string

@@ -3,11 +3,9 @@ package fsm
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -37,7 +35,7 @@ func TestArchiveChangesNoAnswer(t *testing.T) {
 		packs := newPacksInMemory()
 		l := archiveLaw{packs: packs, leader: openWith(t, "", packs), follower: openWith(t, "", packs), plain: open(t, "")}
 		defer func() { l.leader.close(t); l.follower.close(t); l.plain.close(t) }()
-		l.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: event.LevelArchive})
+		l.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: event.LevelCurrent})
 		l.do(t, rapid.SliceOfN(rapid.Custom(genArchivedCommand), 0, 4).Draw(t, "before the archive")...)
 		l.doArchive(t, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
 		for range rapid.IntRange(4, 16).Draw(t, "steps") {
@@ -61,7 +59,10 @@ func genArchivedCommand(t *rapid.T) event.Command {
 	end := rapid.SampledFrom([]string{finished, failed, asks("i")}).Draw(t, "end")
 	switch rapid.IntRange(0, 14).Draw(t, "kind") {
 	case 0:
-		return genCommand(t)
+		return rapid.SampledFrom([]event.Command{
+			genStreamCommand(t), event.CreateRun{Run: run, Thread: "t", Holder: "h", LeaseMs: 1000}, event.CancelRun{Run: run},
+			event.AcquireLease{Run: run, Holder: "g", LeaseMs: 1000}, event.ExpireRun{Run: run, Epoch: 1, MaxBytes: 1 << 20},
+		}).Draw(t, "other command")
 	case 1:
 		return a
 	case 2:
@@ -176,16 +177,7 @@ func (l *archiveLaw) compareBackup(t *rapid.T) {
 // allAnswers returns the results of all kinds of reads, as text.
 func allAnswers(m *machine) (all []string) {
 	ctx := context.Background()
-	add := func(results ...any) {
-		var b strings.Builder
-		for _, r := range results {
-			if err, ok := r.(error); ok {
-				r = err.Error()
-			}
-			b.WriteString(asText(r) + " ")
-		}
-		all = append(all, fmt.Sprint("read ", len(all), ": ", b.String()))
-	}
+	add := func(results ...any) { all = append(all, fmt.Sprint("read ", len(all), ": ", asText(results...))) }
 	for _, run := range lawRuns {
 		add(m.Run(ctx, run))
 		add(m.RunAt(ctx, run, 2))
@@ -210,5 +202,3 @@ func allAnswers(m *machine) (all []string) {
 	}
 	return all
 }
-
-func asText(v any) string { return string(must(json.Marshal(v))) }

@@ -642,7 +642,10 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 func (m *machine) restoreFrom(t tb, from *machine) {
 	t.Helper()
 	var export bytes.Buffer
-	if _, err := from.Export(context.Background(), &export); err != nil {
+	if index, err := from.Export(context.Background(), &export); err != nil || index != from.Applied() {
+		t.Fatalf("export at %d of %d: %v", index, from.Applied(), err)
+	}
+	if err := stored.VerifyExport(bytes.NewReader(export.Bytes())); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.Restore(io.NopCloser(&export)); err != nil {

@@ -53,9 +53,8 @@ func pages[T any](t *rapid.T, read func(cursor string) ([]T, string, error)) (al
 func TestFiltersAgreeWithAScan(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		m := open(t, "")
+		m := openCurrent(t)
 		defer m.close(t)
-		m.do(t, event.RaiseLevel{Level: event.LevelRetries})
 		m.flushNow(t)
 		m.loseLabels(t)
 		pick := func(from ...string) string { return rapid.SampledFrom(from).Draw(t, "pick") }

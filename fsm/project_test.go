@@ -66,7 +66,7 @@ func turnOf(i, size int, end bool) []string {
 func TestThreadFoldIsTheFoldOfItsRuns(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		m := open(t, "")
+		m := openCurrent(t)
 		defer m.close(t)
 		var runs []event.RunID
 		open := map[event.RunID]bool{}

@@ -15,7 +15,7 @@ import (
 func TestListings(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		m := open(t, "")
+		m := openCurrent(t)
 		defer m.close(t)
 		pick := func(from ...string) string { return rapid.SampledFrom(from).Draw(t, "pick") }
 		ids := make([]event.RunID, 0, 30)

@@ -59,7 +59,7 @@ func diffThreads(t tb, what string, got, want []event.ThreadSummary) {
 func TestThreadsWithPrefix(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		m := open(t, "")
+		m := openCurrent(t)
 		defer m.close(t)
 		var runs []event.RunID
 		t.Repeat(map[string]func(*rapid.T){

@@ -1,10 +1,10 @@
 package fsm
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"fmt"
-	"io"
+	"maps"
 	"slices"
 	"testing"
 
@@ -14,61 +14,62 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// keptRun is a run in the simple model of retention.
+// keptRun is a run in the simple model of retention. A run with the status waiting has asked one question.
 type keptRun struct {
-	id      event.RunID
-	endedAt event.Time // 0: open
-	retain  *int64
-	asks    string // its question; empty: none
-	answers string
+	id       event.RunID
+	status   event.Status
+	endedAt  event.Time
+	retain   *int64
+	answers  *keptRun // the run whose question it answers
+	answerer *keptRun // the run that has the answer to its question
 }
 
-// keeper is the simple model: the existing runs, in order of their end.
+func (r *keptRun) open() bool       { return r.status == event.StatusRunning }
+func (r *keptRun) completed() bool  { return r.status == event.StatusCompleted }
+func (r *keptRun) pending() bool    { return r.status == event.StatusWaiting && r.answerer == nil }
+func (r *keptRun) inAnswer() bool   { return r.answerer != nil && r.answerer.open() }
+func (r *keptRun) lostAnswer() bool { return r.status == event.StatusFailed && r.answers != nil }
+
+// keeper is the simple model: the existing runs of one thread, in the order of their creation.
 type keeper struct {
-	by      event.Retention
-	ended   []*keptRun // in order
-	open    []*keptRun
-	pending map[string]bool
+	by   event.Retention
+	runs []*keptRun
 }
 
-// purge removes the runs that must be purged according to the documentation.
-func (k *keeper) purge(now event.Time) {
-	drop := func(over func(*keptRun) bool) {
-		k.ended = slices.DeleteFunc(k.ended, func(r *keptRun) bool {
-			gone := over(r)
-			if gone {
-				delete(k.pending, r.asks)
-			}
-			return gone
-		})
-	}
-	drop(func(r *keptRun) bool {
-		return r.retain != nil && *r.retain >= 0 && r.endedAt+event.Time(*r.retain) <= now
-	})
-	drop(func(r *keptRun) bool {
-		return r.retain == nil && k.by.MaxAgeMs != nil && r.endedAt+event.Time(*k.by.MaxAgeMs) <= now
-	})
-	left := 0
-	for _, r := range k.ended {
-		if r.retain == nil {
-			left++
-		}
-	}
-	drop(func(r *keptRun) bool {
-		if r.retain != nil {
-			return false
-		}
-		left-- // now it is how many ended later
-		return k.by.MaxRuns != nil && left >= int(*k.by.MaxRuns) && !k.pending[r.asks]
-	})
+func (k *keeper) those(keep func(*keptRun) bool) []*keptRun {
+	return slices.DeleteFunc(slices.Clone(k.runs), func(r *keptRun) bool { return !keep(r) })
 }
 
-func (k *keeper) ids() []event.RunID {
-	var ids []event.RunID
-	for _, r := range slices.Concat(k.open, k.ended) {
+// due returns the runs that can be purged now, according to docs/howto/delete.md.
+func (k *keeper) due(now event.Time) []event.RunID {
+	return idsOfKept(k.those(func(r *keptRun) bool {
+		keepMs := cmp.Or(r.retain, k.by.MaxAgeMs)
+		old := keepMs != nil && *keepMs != event.RetainForever && r.endedAt+event.Time(*keepMs) <= now
+		newer := k.those(func(o *keptRun) bool { return o.retain == nil && o.endedAt > r.endedAt })
+		surplus := r.retain == nil && k.by.MaxRuns != nil && len(newer) >= int(*k.by.MaxRuns)
+		return !r.open() && (old || surplus && !r.pending()) && !r.inAnswer() && !k.isEvidence(r)
+	}))
+}
+
+// isEvidence reports whether another run's question needs a run, because the tool of that question may have run.
+func (k *keeper) isEvidence(r *keptRun) bool {
+	at := slices.Index(k.runs, r)
+	for i, asker := range k.runs {
+		switch {
+		case !asker.pending() && !asker.inAnswer():
+		case i < at && r.lostAnswer():
+			return true
+		case i > at && slices.ContainsFunc(k.runs[at:i], (*keptRun).lostAnswer) && !slices.ContainsFunc(k.runs[at:i], (*keptRun).completed):
+			return true // the question can repeat an older one
+		}
+	}
+	return false
+}
+
+func idsOfKept(runs []*keptRun) (ids []event.RunID) {
+	for _, r := range runs {
 		ids = append(ids, r.id)
 	}
-	slices.Sort(ids)
 	return ids
 }
 
@@ -107,74 +108,78 @@ func drawTerm(t *rapid.T) *int64 {
 
 func (l *retentionLaw) create(t *rapid.T) {
 	l.made++
-	r := &keptRun{id: event.RunID(fmt.Sprintf("r%03d", l.made)), retain: drawTerm(t)}
+	r := &keptRun{id: event.RunID(fmt.Sprintf("r%03d", l.made)), status: event.StatusRunning, retain: drawTerm(t)}
 	begin := inThread(r.id)
-	for id, pending := range l.model.pending {
-		if pending && rapid.Bool().Draw(t, "answers?") {
-			begin, r.answers = answers("resolved", id), id
-			l.model.pending[id] = false
-			break
-		}
+	if r.answers = rapid.SampledFrom(append(l.model.those((*keptRun).pending), nil)).Draw(t, "answers"); r.answers != nil {
+		begin, r.answers.answerer = answers("resolved", string(r.answers.id)), r
 	}
 	l.must(t, event.CreateRun{Run: r.id, Thread: "t", RetainMs: r.retain}, batch(t, r.id, begin))
-	l.model.open = append(l.model.open, r)
+	l.model.runs = append(l.model.runs, r)
 }
 
 func (l *retentionLaw) end(t *rapid.T) {
-	if len(l.model.open) == 0 {
-		return
+	if len(l.model.those((*keptRun).open)) == 0 {
+		l.create(t)
 	}
-	i := rapid.IntRange(0, len(l.model.open)-1).Draw(t, "which")
-	r := l.model.open[i]
-	raw := rapid.SampledFrom([]string{finished, failed, "asks"}).Draw(t, "end")
-	if _, there := l.model.pending[r.answers]; there && raw == failed {
-		l.model.pending[r.answers] = true // the answer came to nothing
+	r := rapid.SampledFrom(l.model.those((*keptRun).open)).Draw(t, "which")
+	ends := map[event.Status]string{event.StatusCompleted: finished, event.StatusFailed: failed, event.StatusWaiting: asks(string(r.id))}
+	r.status = rapid.SampledFrom(slices.Sorted(maps.Keys(ends))).Draw(t, "end")
+	l.must(t, batch(t, r.id, ends[r.status]))
+	if r.endedAt = l.now; r.lostAnswer() {
+		r.answers.answerer = nil
 	}
-	if raw == "asks" {
-		r.asks = string("i-" + r.id)
-		raw = asks(r.asks)
-		l.model.pending[r.asks] = true
-	}
-	l.must(t, batch(t, r.id, raw))
-	r.endedAt = l.now
-	l.model.open = slices.Delete(l.model.open, i, i+1)
-	l.model.ended = append(l.model.ended, r)
 }
 
 func (l *retentionLaw) patch(t *rapid.T) {
-	all := slices.Concat(l.model.open, l.model.ended)
-	if len(all) == 0 {
+	if len(l.model.runs) == 0 {
 		return
 	}
-	r := rapid.SampledFrom(all).Draw(t, "whose")
+	r := rapid.SampledFrom(l.model.runs).Draw(t, "whose")
 	r.retain = drawTerm(t)
 	l.must(t, event.PatchRun{Run: r.id, Retain: &event.RetainPatch{Ms: r.retain}})
 }
 
-// purge does what a leader does until no run must be purged, and compares the results.
+// purge does what a leader does until it finds no run. One purge can change whether another run is needed, so the model judges
+// each verdict twice: when the leader finds it, and when Apply gets it.
 func (l *retentionLaw) purge(t *rapid.T) {
 	l.must(t) // time goes on
-	l.leader.search.ended.Moved.Store(true)
-	limit := rapid.IntRange(1, 4).Draw(t, "at a time")
-	for {
+	for limit := rapid.IntRange(1, 4).Draw(t, "at a time"); ; {
 		l.leader.flushNow(t)
 		l.leader.indexAll(t)
-		due, unreadable := l.leader.Overdue(limit)
-		if len(unreadable) > 0 {
-			t.Fatal(unreadable)
+		l.leader.search.ended.Moved.Store(true) // as after some seconds: the search looks again at the runs that have stayed
+		found := 0
+		for n := l.purgeSome(t, limit); n > 0; n = l.purgeSome(t, limit) {
+			found += n
 		}
-		if len(due) == 0 {
+		if found == 0 {
 			break
 		}
-		l.stale = append(l.stale, due...)
-		for _, c := range due {
-			if r := l.apply(c)[0]; r.Refusal != nil {
-				t.Fatalf("%+v was due: %v", c, r.Refusal)
-			}
+	}
+	if due := l.model.due(l.now); len(due) > 0 {
+		t.Fatalf("the leader does not find %v", due)
+	}
+	l.check(t)
+}
+
+// purgeSome applies the verdicts of one search, and returns their number.
+func (l *retentionLaw) purgeSome(t *rapid.T, limit int) int {
+	l.leader.flushNow(t)
+	verdicts, unreadable := l.leader.Overdue(limit)
+	if len(unreadable) > 0 {
+		t.Fatal(unreadable)
+	}
+	due := l.model.due(l.now)
+	for _, c := range verdicts {
+		id := c.(event.PurgeRun).Run
+		stillDue := slices.Contains(l.model.due(l.now), id)
+		if refusal := l.apply(c)[0].Refusal; !slices.Contains(due, id) || stillDue != (refusal == nil) {
+			t.Fatalf("%+v gets %v; %v were due, and now %v are", c, refusal, due, l.model.due(l.now))
+		}
+		if stillDue {
+			l.model.runs, l.stale = l.model.those(func(r *keptRun) bool { return r.id != id }), append(l.stale, c)
 		}
 	}
-	l.model.purge(l.now)
-	l.check(t)
+	return len(verdicts)
 }
 
 func (l *retentionLaw) check(t *rapid.T) {
@@ -188,7 +193,7 @@ func (l *retentionLaw) check(t *rapid.T) {
 			got = append(got, r.RunID)
 		}
 		slices.Sort(got)
-		if want := l.model.ids(); !slices.Equal(got, want) {
+		if want := idsOfKept(l.model.runs); !slices.Equal(got, want) {
 			t.Fatalf("there are %v, want %v; %+v", got, want, l.model.by)
 		}
 	}
@@ -210,8 +215,9 @@ func (m *machine) indexAll(t tb) {
 func TestRetentionLaw(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		l := &retentionLaw{leader: open(t, ""), other: open(t, ""), now: 1_700_000_000_000, model: keeper{pending: map[string]bool{}}}
+		l := &retentionLaw{leader: open(t, ""), other: open(t, ""), now: 1_700_000_000_000}
 		defer func() { l.leader.close(t); l.other.close(t) }()
+		l.apply(event.RaiseLevel{Level: event.LevelCurrent})
 		t.Repeat(map[string]func(*rapid.T){
 			"create": l.create, "create too": l.create, "end": l.end, "end too": l.end, "patch": l.patch, "purge": l.purge,
 			"policy": func(t *rapid.T) {
@@ -226,13 +232,7 @@ func TestRetentionLaw(t *testing.T) {
 				if rapid.IntRange(0, 3).Draw(t, "really?") > 0 {
 					return
 				}
-				var export bytes.Buffer
-				if _, err := l.leader.Export(context.Background(), &export); err != nil {
-					t.Fatal(err)
-				}
-				if err := l.other.Restore(io.NopCloser(&export)); err != nil {
-					t.Fatal(err)
-				}
+				l.other.restoreFrom(t, l.leader)
 				l.leader, l.other = l.other, l.leader
 			},
 		})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -74,4 +75,18 @@ func TestRoster(t *testing.T) {
 	if _, _, err := RestoreBackup(t.Context(), f, Config{Dir: filepath.Join(dir, "b")}); err == nil || errors.Is(err, stored.ErrDamaged) {
 		t.Errorf("restored over a state: %v", err)
 	}
+}
+
+// A build could misread the entries after a level that it does not know.
+func TestUnknownLevelStopsTheNode(t *testing.T) {
+	t.Parallel()
+	m := openCurrent(t)
+	defer m.crash(t)
+	defer func() {
+		if err, _ := recover().(error); err == nil || !strings.Contains(err.Error(), "run a newer build") {
+			t.Fatalf("Apply has ended with %v", err)
+		}
+		m.mu.Unlock() // a node ends with the lock
+	}()
+	m.do(t, event.RaiseLevel{Level: event.LevelCurrent + 1})
 }

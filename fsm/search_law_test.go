@@ -39,7 +39,8 @@ func TestFindingAgreesWithTranscripts(t *testing.T) {
 		c := &conversations{t: t, packs: newPacksInMemory(), unwritten: map[event.RunID][]string{}}
 		c.m = openIndexed(t, dir, c.packs)
 		defer func() { c.m.close(t) }()
-		c.m.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
+		c.m.do(t, event.LeaderStart{Term: 1, ClusterID: "c"}, event.RaiseLevel{Level: event.LevelCurrent})
+		c.m.do(t, event.SetArchive{Enabled: ptr(true), KeepLocalMs: ptr(int64(0))})
 		scanTime := rapid.SampledFrom([]time.Duration{-1, time.Hour}).Draw(t, "scan time")
 		for range rapid.IntRange(2, 4).Draw(t, "rounds") {
 			for range rapid.IntRange(2, 8).Draw(t, "changes") {

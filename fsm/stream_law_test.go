@@ -229,13 +229,14 @@ func TestStreamsKeepToTheProtocol(t *testing.T) {
 		mod := &model{streams: map[event.StreamName]*modelStream{}}
 		mod.now = 1000
 		m.Apply(lawEntry(1, mod.now, event.LeaderStart{Term: 1}))
+		m.Apply(lawEntry(2, mod.now, event.RaiseLevel{Level: event.LevelCurrent}))
 		for i := range rapid.IntRange(1, 40).Draw(t, "commands") {
 			c := genStreamCommand(t)
 			if create, ok := c.(*event.CreateStream); ok && create.Fork != nil && create.Fork.OfRun {
 				continue
 			}
 			mod.now += event.Time(rapid.SampledFrom([]int{0, 1, 700, 2500}).Draw(t, "later"))
-			r := m.Apply(lawEntry(uint64(i)+2, mod.now, c)).([]event.Result)[0]
+			r := m.Apply(lawEntry(uint64(i)+3, mod.now, c)).([]event.Result)[0]
 			if msg := mod.agrees(c, r); msg != "" {
 				t.Fatalf("%T %+v: %s; answered %+v", c, c, msg, r)
 			}

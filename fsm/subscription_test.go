@@ -13,29 +13,6 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-func genSubscriptionCommand(t *rapid.T) event.Command {
-	id := event.SubscriptionID(rapid.SampledFrom([]string{"u1", "u2"}).Draw(t, "subscription"))
-	generation := rapid.Uint64Range(0, 3).Draw(t, "generation")
-	switch rapid.IntRange(0, 7).Draw(t, "subscription kind") {
-	case 0, 1, 2:
-		c := &event.Subscribe{ID: id, Keys: event.SigningKeys{Seed: [32]byte{1}}}
-		c.Config = event.SubscriptionConfig{Type: event.SubscriptionPullWake, Pattern: "*", WakeStream: "s4", LeaseMs: 1000}
-		if rapid.Bool().Draw(t, "webhook") {
-			c.Config = event.SubscriptionConfig{Type: event.SubscriptionWebhook, Streams: []event.StreamName{"s1", "s4"}, URL: "http://h", LeaseMs: 1000}
-		}
-		return c
-	case 3:
-		return event.Unsubscribe{ID: id}
-	case 4:
-		return &event.LinkStreams{ID: id, Add: []event.StreamName{"s2"}, Remove: []event.StreamName{"s1"}}
-	case 5:
-		return event.ClaimWake{ID: id, Worker: "w"}
-	case 6:
-		return &event.AckWake{ID: id, Generation: generation, WakeID: fmt.Sprintf("w_%x_%x", rapid.IntRange(2, 9).Draw(t, "index"), generation), Done: true}
-	}
-	return event.LapseWake{ID: id, Generation: generation}
-}
-
 func message(s string) [][]byte { return [][]byte{[]byte(s)} }
 
 func (m *machine) subscription(t tb, id event.SubscriptionID) event.Subscription {

@@ -1,0 +1,179 @@
+package fsm
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/workload"
+)
+
+// These laws hold after every entry, for commands of all kinds.
+
+// A follower gets the log without the commands that were refused. No reader can tell it from the leader.
+func TestRefusedCommandChangesNothing(t *testing.T) {
+	t.Parallel()
+	checkLogs(t, func(t *rapid.T, l *leader) {
+		m := l.follower("")
+		defer m.close(t)
+		for c := range l.draw(t, 300) {
+			commands := slices.Clone(c.entry.Commands)
+			for i, r := range c.results {
+				if r.Refusal != nil && !endsWhatIsOver(m, commands[i], r.Refusal) {
+					commands[i] = event.LapseLock{Name: "none"} // the others keep their positions
+				}
+			}
+			for i, r := range m.doAt(c.entry.Time, commands...) {
+				if want := c.results[i]; want.Refusal == nil && !reflect.DeepEqual(r, want) {
+					t.Fatalf("%v\nleader:   %s\nfollower: %s", c, asJSON(want), asJSON(r))
+				}
+			}
+		}
+		m.requireAnswersOf(t, l)
+	})
+}
+
+// endsWhatIsOver has the two exceptions. The cluster ends a run that has timed out when its host tries to end it, and it deletes
+// an expired stream when somebody wants its name. m has the state before the command's entry.
+func endsWhatIsOver(m *machine, c event.Command, refusal error) bool {
+	var id event.RunID
+	switch c := c.(type) {
+	case *event.CreateStream:
+		return c.Fork != nil || errors.Is(refusal, event.ErrStreamGone)
+	case *event.Append:
+		id = c.Run
+	case *event.AppendRunStream:
+		id = c.Run
+	}
+	r, err := m.RunHead(context.Background(), id)
+	return err == nil && !r.Ended && errors.Is(refusal, event.ErrRunEnded)
+}
+
+// A lessor that has heard each change knows the same as the lessor of a new leader, which reads the state.
+func TestLessorHearsOfEachChange(t *testing.T) {
+	t.Parallel()
+	learn := func(known map[event.RunID]event.LeaseView, views []event.LeaseView) {
+		for _, v := range views {
+			v.Renewed, v.Offer.Since = false, 0 // a patch changes the time of a run, which concerns no lessor
+			if delete(known, v.Run); v.Judged() || v.Agents != nil && (v.Agents.Paused || len(v.Agents.Named) > 0) {
+				known[v.Run] = v
+			}
+		}
+	}
+	checkLogs(t, func(t *rapid.T, l *leader) {
+		heard := map[event.RunID]event.LeaseView{}
+		l.OnLease(func(_ uint64, views []event.LeaseView) { learn(heard, views) })
+		for range l.draw(t, 300) {
+			read := map[event.RunID]event.LeaseView{}
+			views, _ := l.Leases()
+			learn(read, views)
+			for _, id := range append([]event.RunID{"", workload.Lock}, l.workload.Runs()...) {
+				if !reflect.DeepEqual(heard[id], read[id]) {
+					t.Fatalf("%q\nheard: %s\nread:  %s", id, asJSON(heard[id]), asJSON(read[id]))
+				}
+			}
+		}
+	})
+}
+
+// A reader that waits is woken when its answer changes.
+func TestReadersAreWoken(t *testing.T) {
+	t.Parallel()
+	checkLogs(t, func(t *rapid.T, l *leader) {
+		type seen struct {
+			answer  any
+			version uint64
+		}
+		last, ctx := map[[2]any]seen{}, context.Background()
+		look := func(what string, id any, w *Watch, answer any) {
+			was, known := last[[2]any{what, id}]
+			if known {
+				defer w.Close() // the first watch stays
+			}
+			if last[[2]any{what, id}] = (seen{answer, w.Version()}); known && answer != was.answer && w.Version() == was.version {
+				t.Fatalf("%s of %s has changed from %v to %v, and its reader was not woken", what, id, was.answer, answer)
+			}
+		}
+		for range l.draw(t, 200) {
+			for _, id := range l.workload.Runs() {
+				r, err := l.RunHead(ctx, id)
+				if look("the head", id, l.Watch(id), [...]any{r.Tail, r.Epoch, r.Status, r.CancelRequested}); err == nil {
+					look("the thread", id, l.WatchThread(r.ThreadID), r.Tail)
+				}
+			}
+			for _, name := range workload.Streams {
+				if s, err := l.Stream(ctx, name); err == nil {
+					look("the end", name, l.WatchStream(name), [...]any{s.Generation, s.Tail, s.Closed})
+				}
+			}
+			lock, _ := l.Lock(workload.Lock)
+			look("the epoch", workload.Lock, l.WatchLock(workload.Lock), lock.Epoch)
+			look("the end", "the changes", l.WatchChanges(), l.meta().Changes.Tail)
+		}
+	})
+}
+
+// No timer would end such a wait, so the run would stay open for ever.
+func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
+	t.Parallel()
+	checkLogs(t, func(t *rapid.T, l *leader) {
+		ctx, awaited := context.Background(), map[event.RunID][]event.CallID{}
+		for c := range l.draw(t, 400) {
+			for i, command := range c.entry.Commands {
+				if w, ok := command.(*event.ReleaseToWait); ok && c.results[i].Refusal == nil {
+					awaited[w.Run] = append(awaited[w.Run], w.Calls...)
+				}
+			}
+			for _, o := range l.openRuns.Order {
+				if o.Gone {
+					continue
+				}
+				r, await := must(l.RunHead(ctx, o.ID)), o.Await()
+				caller, _ := l.RunHead(ctx, r.CallerRunID)
+				isOpen := func(call event.CallID) bool {
+					id, ended, _ := l.Called(ctx, call.Thread(r.ThreadID))
+					child, _ := l.RunHead(ctx, id)
+					return !ended || child.DeferOn != 0 // no host waits for a deferred child
+				}
+				switch thread := l.openRuns.InThread(r.ThreadID); {
+				case o.Queued() && thread[0] == o:
+					t.Fatalf("%s waits for its turn, and no older run is open", r.RunID)
+				case await.Retry && len(thread) == 1:
+					t.Fatalf("%s waits for a retry, and none is open", r.RunID)
+				case await.Caller && caller.Status != event.StatusRunning:
+					t.Fatalf("%s waits for its caller, which has ended", r.RunID)
+				case await.Message && await.Until == 0 && len(must(l.Inbox(ctx, r.RunID))) > 0:
+					t.Fatalf("%s waits for a message, and has one", r.RunID)
+				case await.Calls && !slices.ContainsFunc(awaited[r.RunID], isOpen):
+					t.Fatalf("%s waits for calls, and all have ended", r.RunID)
+				}
+			}
+		}
+	})
+}
+
+// A new kind of command needs a move in package workload. Otherwise no law of this package covers it.
+func TestWorkloadHasEveryKind(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		missing := event.Kinds()
+		for seed := uint64(0); seed < 100 && len(missing) > 0; seed++ {
+			l := newLeader(t, seed)
+			for c := range l.lead([]event.Level{event.LevelCurrent}, slices.Repeat([]uint64{1}, 300)) {
+				for i, command := range c.entry.Commands {
+					missing = slices.DeleteFunc(missing, func(k event.Kind) bool { return k == command.Kind() && c.results[i].Refusal == nil })
+				}
+			}
+			l.close(t)
+		}
+		if len(missing) > 0 {
+			t.Errorf("Apply has accepted none of %v", missing)
+		}
+	})
+}

@@ -1,0 +1,190 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/event"
+)
+
+// situation is a sequence of commands that drawn logs hardly ever have. All but the last one are accepted.
+type situation struct {
+	name     string
+	commands []event.Command
+	want     string // the [outcome] of the last one
+
+	// If the rule has changed, since is its level, and before is the outcome at the level below.
+	since  event.Level
+	before string
+}
+
+func situations(t tb) []situation {
+	type commands = []event.Command
+	call := event.CallOf("k")
+	thread, child := call.Thread("t"), event.RunID(call.Thread("t"))
+	begins, user := ptr(ev(t, started)), &event.Sender{Creator: event.Creator{Key: "user"}}
+	approves := func(id string) *event.Event {
+		return ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"`+id+`","status":"resolved"}]}}`))
+	}
+	acquire := func(id event.RunID) event.Command { return event.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000} }
+	write := func(id event.RunID, raws ...string) event.Command {
+		a := batch(t, id, raws...)
+		a.Epoch = ptr(event.Epoch(1))
+		return a
+	}
+	ask := func(id event.RunID, question string) event.Command { return batch(t, id, inThread(id), asks(question)) }
+	look := func(id event.RunID) event.Command { return event.PatchRun{Run: id, Patch: []byte(`{}`)} }
+	one := event.Limit{Key: "k", Max: 1}
+
+	running := commands{event.CreateRun{Run: "main", Thread: "t", Started: begins, Limit: one}, acquire("main")}
+	childAsks := slices.Concat(running, commands{
+		event.CreateRun{Run: child, Thread: thread, Started: begins, Caller: "main", CallerEpoch: 1}, batch(t, child, asks("q")),
+	})
+	answered := slices.Concat(childAsks, commands{event.CreateRun{Run: "answer", Thread: thread, Started: approves("q")}})
+	answerAgain := event.CreateRun{Run: "again", Thread: thread, Started: approves("q")}
+	waitForChild := &event.ReleaseToWait{Run: "main", Epoch: 1, Calls: []event.CallID{call}}
+	var openMessages []string
+	for i := range 20 {
+		openMessages = append(openMessages, fmt.Sprintf(`{"type":"TEXT_MESSAGE_START","messageId":"%d%s"}`, i, strings.Repeat("m", event.MaxClosingAtOnce/20)))
+	}
+
+	return []situation{{
+		name:     "a call goes on when its question gets a second answer",
+		commands: slices.Concat(answered, commands{batch(t, "answer", failed), answerAgain, waitForChild}),
+		want:     "waits for calls", since: event.LevelEndings, before: "waits for host",
+	}, {
+		name:     "a call has ended if its answer is deleted",
+		commands: slices.Concat(answered, commands{batch(t, "answer", finished), event.DeleteRun{Run: "answer"}, waitForChild}),
+		want:     "waits for host",
+	}, {
+		name: "a question stays closed after a cancel, also if the caller is deleted",
+		commands: slices.Concat(answered, commands{
+			acquire("answer"), event.CancelRun{Run: "main"}, write("main", finished), event.DeleteRun{Run: "main"}, write("answer", failed), answerAgain,
+		}),
+		want: event.CodeInterruptNotPending, since: event.LevelJobs, before: "waits for host",
+	}, {
+		name: "a cancel spares the call of another run, also if the child is deleted",
+		commands: slices.Concat(commands{batch(t, "older", inThread("older"))}, answered, commands{
+			event.DeleteRun{Run: child}, event.CancelRun{Run: "older"}, look("answer"),
+		}),
+		want: "waits for host",
+	}, {
+		name: "a steal needs a place if the run has given up its own",
+		commands: slices.Concat(running, commands{
+			event.SetPlace{Run: "main", Epoch: 1, Yield: true}, event.CreateRun{Run: "other", Thread: "t", Started: begins, Limit: one}, acquire("other"),
+			event.AcquireLease{Run: "main", Holder: "next", LeaseMs: 1000, Steal: true},
+		}),
+		want: event.CodeNotReady, since: event.LevelEndings, before: "running",
+	}, {
+		name: "a retry takes its question back from a message that no host has seen",
+		commands: slices.Concat(running, commands{
+			event.CreateRun{Run: "message", Thread: "t", Started: begins, Enqueue: true}, ask("asker", "q"),
+			batch(t, "answer", answers("resolved", "q"), failed), write("main", finished),
+			event.CreateRun{Run: "retry", Thread: "t", Parent: "answer", Retry: true, Started: approves("q")},
+		}),
+		want: "waits for host", since: event.LevelEndings, before: event.CodeInterruptNotPending,
+	}, {
+		name: "a user answers a call that a writer has given to another agent",
+		commands: slices.Concat(childAsks, commands{
+			event.CreateRun{Run: "answer", Thread: thread, Started: approves("q"), Agent: "other"}, batch(t, "answer", asks("p")),
+			event.CreateRun{Run: "next", Thread: thread, Started: approves("p"), Sender: user},
+		}),
+		want: "waits for host",
+	}, {
+		name: "a user cannot retry another agent in a child's thread",
+		commands: slices.Concat(childAsks, commands{
+			event.CreateRun{Run: "other", Thread: thread, Started: begins, Agent: "other"}, batch(t, "other", failed),
+			event.CreateRun{Run: "retry", Thread: thread, Parent: "other", Retry: true, Started: begins, Sender: user},
+		}),
+		want: new(event.AnswerForbidden).Code(), since: event.LevelEndings, before: "waits for host",
+	}, {
+		name: "a user cannot answer two agents at once through a stream",
+		commands: commands{
+			ask("asker", "q"), event.CreateRun{Run: "other", Thread: "t", Started: begins, Agent: "other"}, batch(t, "other", asks("p")),
+			&event.OpenRunStream{Run: "answer", Sender: user, Messages: event.RunMessages{Events: []event.Event{ev(t, answers("resolved", "q", "p"))}}},
+		},
+		want: new(event.AnswerForbidden).Code(), since: event.LevelEndings, before: "waits for host",
+	}, {
+		name: "a cancel wakes a run that has too much to close at once",
+		commands: slices.Concat(running, commands{
+			write("main", openMessages...), &event.ReleaseToWait{Run: "main", Epoch: 1, Message: true}, event.CancelRun{Run: "main"},
+		}),
+		want: "waits for host",
+	}, {
+		name: "a message wakes a run when the one for another agent before it is cancelled",
+		commands: slices.Concat(running, commands{
+			event.CreateRun{Run: "other", Thread: "t", Started: begins, Enqueue: true, Agent: "other"},
+			event.CreateRun{Run: "message", Thread: "t", Started: begins, Enqueue: true},
+			&event.ReleaseToWait{Run: "main", Epoch: 1, Message: true}, event.CancelRun{Run: "other"}, look("main"),
+		}),
+		want: "waits for host",
+	}, {
+		name: "a question that was asked again outlives its first run",
+		commands: commands{
+			ask("old", "p"), ask("first", "q"), event.DeleteRun{Run: "old"}, ask("second", "q"), event.DeleteRun{Run: "first"},
+			event.CreateRun{Run: "answer", Thread: "t", Started: approves("q")},
+		},
+		want: "waits for host",
+	}, {
+		name: "a question ends with its run after another deletion",
+		commands: commands{
+			ask("old", "p"), event.DeleteRun{Run: "old"}, ask("asker", "q"), event.DeleteRun{Run: "asker"},
+			event.CreateRun{Run: "answer", Thread: "t", Started: approves("q")},
+		},
+		want: event.CodeInterruptNotPending,
+	}, {
+		name:     "an append needs an event",
+		commands: slices.Concat(running, commands{write("main")}),
+		want:     event.CodeInvalidEvent,
+	}}
+}
+
+// outcome returns the code of a refusal, or what the run of a result does.
+func outcome(r event.Result) string {
+	switch {
+	case r.Refusal != nil:
+		return r.Refusal.Code()
+	case r.Run.Wait != nil:
+		return "waits for " + string(r.Run.Wait.For)
+	}
+	return string(r.Run.Status)
+}
+
+// outcomes returns the expected outcome for each level at which the situation is tried.
+func (s *situation) outcomes() map[event.Level]string {
+	all := map[event.Level]string{event.LevelCurrent: s.want}
+	if s.since > 0 {
+		all[s.since-1], all[s.since] = s.before, s.want
+	}
+	return all
+}
+
+// log returns all commands in one entry, after the entry that sets the level.
+func (s *situation) log(level event.Level) []*raft.Log {
+	return []*raft.Log{entryAt(1, event.RaiseLevel{Level: level}), entryAt(2, s.commands...)}
+}
+
+func TestRareSituations(t *testing.T) {
+	t.Parallel()
+	for _, s := range situations(t) {
+		for level, want := range s.outcomes() {
+			t.Run(fmt.Sprint(s.name, "/level=", level), func(t *testing.T) {
+				m := open(t, "")
+				defer m.close(t)
+				results := m.ApplyBatch(s.log(level))[1].([]event.Result)
+				for i, r := range results[:len(results)-1] {
+					if r.Refusal != nil {
+						t.Fatalf("command %d, %s: %v", i, s.commands[i].Kind(), r.Refusal)
+					}
+				}
+				if got := outcome(results[len(results)-1]); got != want {
+					t.Errorf("got %q, want %q", got, want)
+				}
+			})
+		}
+	}
+}

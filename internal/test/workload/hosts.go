@@ -1,0 +1,149 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+)
+
+// The moves of hosts.
+
+func appending(w *Workload, r event.Run, raws ...string) *event.Append {
+	c := &event.Append{Batch: event.Batch{Run: r.RunID, Events: parse(raws...), Expect: sometimes(w, 4, &r.Tail), Producer: w.producer()}}
+	if r.Epoch > 0 {
+		c.Epoch = &r.Epoch
+	}
+	if c.Producer != nil {
+		c.BodyHash = event.HashBody(c.Events)
+	}
+	return c
+}
+
+// appendTo sends events to an open run, through one of the two protocols.
+func appendTo(w *Workload, r event.Run, raws ...string) {
+	if r.Tail == 0 {
+		raws = append([]string{of(w, started, started, answering(w, r.ThreadID))}, sometimes(w, 2, raws)...)
+	}
+	if w.uses(runStreams, 3) {
+		w.send(&event.AppendRunStream{Run: r.RunID, Epoch: &r.Epoch, Messages: event.RunMessages{Events: parse(raws...)}})
+	} else {
+		w.send(appending(w, r, raws...))
+	}
+}
+
+func appendToAny(w *Workload, raws ...string) {
+	if r, ok := w.run(of(w, held, writable)); ok {
+		appendTo(w, r, raws...)
+	}
+}
+
+func write(w *Workload) { appendToAny(w, content(w)...) }
+func end(w *Workload)   { appendToAny(w, of(w, finished, finished, failed, failed, cancelled)) }
+func fail(w *Workload)  { appendToAny(w, failed) }
+func ask(w *Workload)   { appendToAny(w, asking(w)) }
+
+func acquisition(w *Workload, r event.Run) event.AcquireLease {
+	return event.AcquireLease{
+		Run: r.RunID, Holder: w.holder(), LeaseMs: 1000, Key: w.key(), IfEpoch: sometimes(w, 3, &r.Epoch),
+		Agent: r.Agent + sometimes[event.AgentName](w, 20, "a"), KnowsRetries: w.uses(retries, 1) && !w.oneIn(10),
+	}
+}
+
+func acquire(w *Workload) {
+	if r, ok := w.run(free); ok {
+		w.send(acquisition(w, r))
+	}
+}
+
+func steal(w *Workload) {
+	if r, ok := w.run(held); ok {
+		c := acquisition(w, r)
+		c.IfEpoch, c.Steal = &r.Epoch, !w.oneIn(4)
+		w.send(c)
+	}
+}
+
+func changeLease(w *Workload) {
+	if r, ok := w.run(func(r event.Run) bool { return open(r) && r.Epoch > 0 }); ok {
+		w.sendOne(event.ReviveLease{Run: r.RunID, Epoch: r.Epoch, LeaseMs: of[int64](w, 0, 1000, 3000)},
+			event.ReleaseLease{Run: r.RunID, Epoch: r.Epoch, TakeoverMs: w.ms()})
+	}
+}
+
+// Lock is the name of the only lock.
+const Lock = "l"
+
+func lock(w *Workload) {
+	l, _ := w.state.Lock(Lock)
+	c := event.AcquireLock{Name: Lock, Holder: w.holder(), LeaseMs: 1000, Key: w.key()}
+	w.sendOne(c, c, event.ReleaseLock{Name: Lock, Epoch: l.Epoch}, event.LapseLock{Name: Lock, Epoch: l.Epoch})
+}
+
+func callID(w *Workload) event.CallID { return event.CallOf(fmt.Sprint(w.rnd.IntN(4))) }
+
+func call(w *Workload) {
+	r, ok := w.run(held)
+	thread := callID(w).Thread(r.ThreadID)
+	if !ok || !w.has(event.LevelClaims) || len(thread) > event.MaxIDBytes {
+		return
+	}
+	if w.oneIn(20) { // a user chooses the ids of a call
+		c := creation(w, thread, started)
+		c.Run = w.note(of(w, c.Run, event.RunID(thread)))
+		w.send(c)
+		return
+	}
+	c := event.CreateRun{
+		Run: w.note(event.RunID(thread)), Thread: thread, Started: &parse(started)[0], Grammar: event.GrammarStrict,
+		Caller: r.RunID, CallerEpoch: r.Epoch, RetainMs: r.RetainMs,
+	}
+	if chooseHosts(w, &c); w.uses(timeouts, 2) {
+		c.TimeoutMs = of[int64](w, 500, 3000)
+	}
+	if w.uses(deferrals, 3) {
+		c.DeferOn = of(w, event.EveryEnd, 1+event.StatusSet(w.rnd.IntN(int(event.EveryEnd))))
+	}
+	w.send(c)
+}
+
+func wait(w *Workload) {
+	r, ok := w.run(held)
+	if !ok {
+		return
+	}
+	c := &event.ReleaseToWait{Run: r.RunID, Epoch: r.Epoch, Until: sometimes(w, 2, w.soon()), Message: w.oneIn(2)}
+	for range 2 {
+		if id := callID(w); w.head(event.RunID(id.Thread(r.ThreadID))).Status != "" || w.oneIn(20) {
+			c.Calls = append(c.Calls, id)
+		}
+	}
+	w.send(c)
+}
+
+func takeMessage(w *Workload) {
+	r, ok := w.run(held)
+	if !ok || !w.has(event.LevelSteps) {
+		return
+	}
+	inbox, _ := w.state.Inbox(context.Background(), r.RunID) // an unknown run has none
+	takes := sometimes(w, 8, []string{string(event.TakeRecord(1))})
+	for _, queued := range inbox[:min(len(inbox), of(w, 1, 2))] {
+		takes = append(takes, string(event.TakeRecord(queued.Ordinal)))
+	}
+	if len(takes) > 0 {
+		appendTo(w, r, takes...)
+	}
+}
+
+func setPlace(w *Workload) {
+	if r, ok := w.run(func(r event.Run) bool { return open(r) && r.Epoch > 0 && r.Limit != nil }); ok {
+		w.send(event.SetPlace{Run: r.RunID, Epoch: r.Epoch, Yield: w.oneIn(2)})
+	}
+}
+
+func giveBack(w *Workload) {
+	if r, ok := w.run(held); ok {
+		w.send(event.GiveBack{Run: r.RunID, Epoch: r.Epoch, Instance: event.InstanceOf(string(w.holder())), Message: "no step"})
+	}
+}

@@ -1,0 +1,94 @@
+package workload
+
+import "github.com/runlog/runlog/event"
+
+// The moves of the leader. It does not wait until a time is over, so Apply must reject many of its verdicts.
+
+func lapse(w *Workload) {
+	if r, ok := w.run(held); ok {
+		w.send(event.LapseLease{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail})
+	}
+}
+
+func expire(w *Workload) {
+	if r, ok := w.run(writable); ok {
+		w.send(event.ExpireRun{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: w.maxBytes()})
+	}
+}
+
+func failGivenBack(w *Workload) {
+	if r, ok := w.run(func(r event.Run) bool { return open(r) && r.Lease != nil && r.Lease.State == event.LeaseStateReleased }); ok {
+		w.send(event.FailGivenBack{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: w.maxBytes()})
+	}
+}
+
+func enforceCancel(w *Workload) {
+	if r, ok := w.run(func(r event.Run) bool { return open(r) && r.CancelRequested }); ok {
+		w.send(event.EnforceCancel{Run: r.RunID, Epoch: r.Epoch, Tail: r.Tail, MaxBytes: w.maxBytes()})
+	}
+}
+
+func claim(w *Workload) {
+	c := &event.ClaimRuns{Holder: w.holder(), LeaseMs: 1000, TakeoverMs: 5000, MaxTakeovers: w.rnd.IntN(3), Key: event.IdempotencyKey{0, 1 + byte(w.rnd.IntN(50))}}
+	for range of(w, 1, 1, 2) {
+		if r, ok := w.run(free); ok {
+			c.Agent, c.Picks = r.Agent, append(c.Picks, event.Pick{Run: r.RunID, Epoch: r.Epoch, Company: of(w, 0, 1, 1, 8)})
+		}
+	}
+	if len(c.Picks) > 0 {
+		w.send(c)
+	}
+}
+
+func createAndClaim(w *Workload) {
+	c, position := creation(w, w.thread(), started), len(w.commands)
+	w.send(c)
+	w.send(&event.ClaimNewRuns{Holder: w.holder(), Agent: c.Agent, LeaseMs: 1000, Key: w.key(), Runs: []event.NewRun{{Run: c.Run, Position: position}}})
+}
+
+func start(w *Workload) {
+	if r, ok := w.run(func(r event.Run) bool { return r.Wait != nil && r.Wait.Until != 0 }); ok {
+		w.send(event.StartRun{Run: r.RunID})
+	}
+}
+
+func timeOut(w *Workload) {
+	canTimeOut := func(r event.Run) bool {
+		return r.StoppedBy == event.StopNone && (open(r) && r.TimeoutAt != 0 || r.Status == event.StatusWaiting && r.CallerRunID != "")
+	}
+	if r, ok := w.run(canTimeOut); ok {
+		w.send(event.TimeOut{Run: r.RunID})
+	}
+}
+
+func purge(w *Workload) {
+	if r, ok := w.run(ended); ok {
+		w.send(event.PurgeRun{Run: r.RunID, Newer: w.rnd.Uint64N(4)})
+	}
+}
+
+func fire(w *Workload) {
+	due, unusable := w.state.DueSchedules(10)
+	if len(unusable) > 0 {
+		panic(unusable[0])
+	}
+	for _, c := range due {
+		if run := c.(*event.FireSchedule).Run; run != nil {
+			w.note(run.Run)
+		}
+		w.send(c)
+	}
+}
+
+func upload(w *Workload) {
+	var older *event.PackID
+	if len(w.packs) > 0 && w.oneIn(2) {
+		older = new(of(w, newest(w.packs, 3)...))
+	}
+	if c := w.state.Upload(older); c != nil {
+		w.packs = append(w.packs, c.Pack)
+		w.send(c)
+	}
+}
+
+func changeClock(w *Workload) { w.send(event.SetClock{AheadMs: of[int64](w, 0, 0, 1500, 60*minute)}) }

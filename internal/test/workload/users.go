@@ -1,0 +1,130 @@
+package workload
+
+import (
+	"cmp"
+
+	"github.com/runlog/runlog/event"
+)
+
+// The moves of those who create, answer, cancel and delete runs.
+
+func create(w *Workload) { w.send(creation(w, w.thread(), started)) }
+
+// creation draws a run that has its host from the start, that is empty, or that waits for a claim.
+func creation(w *Workload, thread event.ThreadID, first string) event.CreateRun {
+	c := event.CreateRun{
+		Run: w.newRun(), Thread: thread, Started: &parse(first)[0], Key: w.key(), TakeoverMs: w.ms(), Sender: w.sender(),
+		Grammar: of(w, event.GrammarStrict, event.GrammarStrict, event.GrammarLenient), Metadata: sometimes(w, 6, []byte(`{"a":1}`)),
+	}
+	w.firstEvents[c.Run] = first
+	if w.uses(retention, 3) {
+		c.RetainMs = w.ms()
+	}
+	if w.uses(timeouts, 3) {
+		c.TimeoutMs = of[int64](w, 500, 3000)
+	}
+	switch w.rnd.IntN(12) {
+	case 0, 1:
+		c.Holder, c.LeaseMs, c.RejectBusy = w.holder(), 1000, w.oneIn(4)
+	case 2:
+		c.Started, c.LeaseMs = nil, sometimes[int64](w, 8, event.UnscopedID)
+	default:
+		chooseHosts(w, &c)
+		chooseTurn(w, &c)
+	}
+	return c
+}
+
+func chooseHosts(w *Workload, c *event.CreateRun) {
+	if w.uses(claims, 2) || w.uses(senders, 2) || w.uses(jobs, 2) {
+		c.Agent = w.agent()
+	}
+	if w.uses(limits, 1) {
+		c.Limit = of(w, event.Limit{}, event.Limit{Key: "k", Max: 1}, event.Limit{Key: "k", Max: 2}, event.Limit{Key: "l", Max: 1})
+	}
+}
+
+func chooseTurn(w *Workload, c *event.CreateRun) {
+	if w.uses(queues, 1) {
+		c.Interrupt = w.oneIn(8)
+		c.Enqueue = !c.Interrupt && !w.oneIn(5)
+	}
+	if w.uses(waits, 5) {
+		if c.StartAt = w.soon(); w.uses(timeouts, 2) {
+			c.SentAt = c.StartAt - 300
+		}
+	}
+	if w.uses(jobs, 3) {
+		c.Job = event.Job{KeepWaiting: w.oneIn(2), Priority: of(w, "", event.PriorityHigh, event.PriorityLow)}
+	}
+}
+
+func createByAppend(w *Workload) {
+	thread := w.thread()
+	first := of(w, started, beginning(w, thread, ""), beginning(w, thread, ""), answering(w, thread))
+	c := appending(w, event.Run{RunID: w.newRun(), Epoch: sometimes[event.Epoch](w, 20, 1), Tail: sometimes[event.Offset](w, 4, 1)},
+		append([]string{first}, of(w, nil, content(w), []string{finished})...)...)
+	c.Sender, w.firstEvents[c.Run] = w.sender(), first
+	w.send(c)
+}
+
+func createAgain(w *Workload) {
+	if r, ok := w.run(open); ok {
+		w.send(event.CreateRun{
+			Run: r.RunID, Thread: of(w, r.ThreadID, r.ThreadID, "t"), Holder: of(w, "", w.holder(), w.holder()), LeaseMs: 1000,
+			TakeoverMs: w.ms(), Key: w.key(), KnowsRetries: w.uses(retries, 2),
+		})
+	}
+}
+
+func answer(w *Workload) {
+	if r, ok := w.run(func(r event.Run) bool { return r.Status == event.StatusWaiting }); ok {
+		w.send(creation(w, r.ThreadID, answering(w, r.ThreadID)))
+	}
+}
+
+// retry repeats the answers of the failed run, as the gateway does.
+func retry(w *Workload) {
+	r, ok := w.run(func(r event.Run) bool { return r.Status == event.StatusFailed || r.Status == event.StatusLost })
+	if !ok || !w.has(event.LevelRetries) {
+		return
+	}
+	first := cmp.Or(w.firstEvents[r.RunID], started)
+	c := event.CreateRun{
+		Run: w.newRun(), Thread: r.ThreadID, Parent: r.RunID, Retry: true, Started: &parse(first)[0], Grammar: event.GrammarStrict,
+		Sender: w.sender(), Force: w.uses(deferrals, 2),
+	}
+	if w.firstEvents[c.Run] = first; w.oneIn(30) {
+		c.Run = r.RunID
+	}
+	if w.uses(deferrals, 4) {
+		c.Deferred = []event.DeferredChild{{Run: w.note(event.RunID(callID(w).Thread(r.ThreadID))), Started: parse(started)[0], On: event.EveryEnd}}
+	}
+	w.send(c)
+}
+
+func cancel(w *Workload) {
+	if r, ok := w.run(open); ok {
+		w.send(event.CancelRun{Run: r.RunID, WithinMs: of[int64](w, 0, 700)})
+	}
+}
+
+func patch(w *Workload) {
+	r, ok := w.run(exists)
+	if !ok {
+		return
+	}
+	change := []byte(of(w, `{"a":1}`, `{"a":null}`, `{"b":{"c":2}}`))
+	c := event.PatchRun{Run: r.RunID, Epoch: sometimes(w, 2, &r.Epoch), Patch: change}
+	if w.uses(retention, 1) {
+		c.Patch, c.Retain = sometimes(w, 2, change), &event.RetainPatch{Ms: of(w, w.ms(), new(event.RetainForever))}
+	}
+	w.sendOne(c, c, event.PatchThread{Thread: w.thread(), Patch: change})
+}
+
+func deleteRun(w *Workload) {
+	if r, ok := w.run(ended); ok {
+		c := event.DeleteRun{Run: r.RunID}
+		w.sendOne(c, c, event.DeleteRun{Run: cmp.Or(r.CallerRunID, r.RetryOf, r.RunID)}, event.DeleteThread{Thread: r.ThreadID})
+	}
+}

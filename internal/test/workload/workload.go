@@ -1,0 +1,181 @@
+package workload
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+)
+
+// State is the state machine that gets the entries.
+type State interface {
+	Roster() *event.Roster
+	Clock() event.Clock
+	LeaderTerm() uint64
+	RunHead(context.Context, event.RunID) (event.Run, error)
+	Inbox(context.Context, event.RunID) ([]event.InboxRun, error)
+	Stream(context.Context, event.StreamName) (event.Stream, error)
+	Subscription(context.Context, event.SubscriptionID) (event.Subscription, error)
+	Lock(event.LockName) (event.LeaseView, bool)
+	DueSchedules(limit int) ([]event.Command, []error)
+	// Upload writes a pack with the runs that wait for the archive, or with those of an older pack. It returns nil without runs.
+	Upload(older *event.PackID) *event.ArchiveRuns
+}
+
+// Workload draws the entries of one log.
+type Workload struct {
+	state State
+	seed  uint64
+	rnd   *rand.Rand
+	moves []move // a move that is here twice is drawn twice as often
+	with  map[*feature]bool
+
+	commands    []event.Command // for the next entry
+	sent, late  []event.Command
+	names       int           // how many were made
+	runs        []event.RunID // the oldest first; some were refused or deleted
+	firstEvents map[event.RunID]string
+	heads       map[event.RunID]*event.Run // read since the last entry
+	packs       []event.PackID
+}
+
+// A move sends some commands, or none if it does not fit the state.
+type move func(*Workload)
+
+// A feature is a part of the product that a log uses or leaves out.
+type feature struct{ level event.Level }
+
+var (
+	runs          = &feature{event.LevelRuns}
+	leases        = &feature{event.LevelRuns}
+	questions     = &feature{event.LevelRuns}
+	cancels       = &feature{event.LevelRuns}
+	deletions     = &feature{event.LevelRuns}
+	producers     = &feature{event.LevelRuns}
+	cluster       = &feature{event.LevelRuns}
+	runStreams    = &feature{event.LevelMembers}
+	streams       = &feature{event.LevelMembers}
+	subscriptions = &feature{event.LevelMembers}
+	retention     = &feature{event.LevelRetention}
+	access        = &feature{event.LevelAccess}
+	archive       = &feature{event.LevelArchive}
+	claims        = &feature{event.LevelClaims}
+	queues        = &feature{event.LevelClaims}
+	limits        = &feature{event.LevelClaims}
+	calls         = &feature{event.LevelClaims}
+	waits         = &feature{event.LevelClaims}
+	retries       = &feature{event.LevelRetries}
+	senders       = &feature{event.LevelRetries}
+	timeouts      = &feature{event.LevelEndings}
+	deferrals     = &feature{event.LevelEndings}
+	jobs          = &feature{event.LevelJobs}
+	schedules     = &feature{event.LevelJobs}
+)
+
+// features says in how many of ten logs a feature occurs, and which moves it adds. Other moves ask [Workload.uses].
+var features = []struct {
+	*feature
+	logs  int
+	moves []move
+}{
+	{runs, 10, []move{create, create, createByAppend, acquire, acquire, write, end, end, end, patch}},
+	{leases, 5, []move{createAgain, steal, lapse, lapse, changeLease, expire}},
+	{questions, 8, []move{ask, ask, answer, answer, answer}},
+	{cancels, 6, []move{cancel, enforceCancel}},
+	{deletions, 6, []move{deleteRun}},
+	{producers, 3, []move{write}},
+	{cluster, 3, []move{changeCluster, changeClock, lock}},
+	{runStreams, 3, []move{openRunStream, openRunStream, appendRunStream, appendRunStream}},
+	{streams, 2, []move{createStream, fork, fork, appendStream, endStream}},
+	{subscriptions, 2, []move{subscribe, link, consume, consume, createStream, appendStream, appendStream}},
+	{retention, 3, []move{setRetention, purge, purge}},
+	{access, 2, []move{changeKeys, changeKeys, subscribe}},
+	{archive, 2, []move{changeArchive, upload, fork, endStream, deleteRun}},
+	{claims, 6, []move{claim, claim, createAndClaim, lapse, giveBack, failGivenBack}},
+	{queues, 6, []move{create, takeMessage}},
+	{limits, 4, []move{setPlace, setPlace}},
+	{calls, 7, []move{call, call, call, acquire}},
+	{waits, 5, []move{wait, wait, start}},
+	{retries, 7, []move{fail, retry, retry}},
+	{senders, 4, nil},
+	{timeouts, 5, []move{timeOut}},
+	{deferrals, 5, nil},
+	{jobs, 4, []move{setAgent}},
+	{schedules, 3, []move{changeSchedule, fire, fire, changeKeys, changeClock}},
+}
+
+// New returns a workload whose seed chooses the features.
+func New(state State, seed uint64) *Workload {
+	w := &Workload{
+		state: state, seed: seed, rnd: rand.New(rand.NewPCG(seed, 0)),
+		with: map[*feature]bool{}, firstEvents: map[event.RunID]string{}, heads: map[event.RunID]*event.Run{},
+	}
+	for _, f := range features {
+		if w.with[f.feature] = w.rnd.IntN(10) < f.logs; w.with[f.feature] {
+			w.moves = append(w.moves, slices.Repeat(f.moves, of(w, 1, 1, 2, 4))...)
+		}
+	}
+	return w
+}
+
+// Next draws an entry for the present state and its level. Each entry has a seed of its own, so that a test can leave entries
+// out when it shrinks a log.
+func (w *Workload) Next(seed uint64) event.Entry {
+	w.rnd = rand.New(rand.NewPCG(w.seed, seed))
+	clear(w.heads)
+	for size := of(w, 1, 1, 1, 2, 3); len(w.commands) < size; {
+		switch {
+		case len(w.late) > 0 && w.oneIn(10):
+			w.commands, w.late = append(w.commands, w.late[0]), w.late[1:]
+		case len(w.sent) > 0 && w.oneIn(25):
+			w.commands = append(w.commands, of(w, newest(w.sent, 6)...))
+		default:
+			of(w, w.moves...)(w)
+		}
+	}
+	n := fitting(w.commands)
+	commands := w.commands[:n:n]
+	w.commands, w.sent = w.commands[n:], append(w.sent, commands...)
+	pause := of[event.Time](w, -50, 0, 1, 100, 100, 400) // the clock of a new leader can be behind
+	if w.oneIn(60) {
+		pause = of[event.Time](w, 11*minute, 25*60*minute)
+	}
+	return event.Entry{Time: w.state.Clock().Now + pause, Commands: commands}
+}
+
+// fitting returns how many commands a leader puts into the next entry. Apply relies on this limit.
+func fitting(commands []event.Command) int {
+	cost := 0
+	for n, c := range commands {
+		if cost += event.Cost(event.AppendCommand(nil, c)); cost > event.MaxEntryCost && n > 0 {
+			return n
+		}
+	}
+	return len(commands)
+}
+
+const minute = 60_000
+
+// Runs returns the ids of all runs that commands have tried to create, the oldest first.
+func (w *Workload) Runs() []event.RunID { return w.runs }
+
+// send adds a command to this entry or to a later one. Like a leader, it rejects a command above the level.
+func (w *Workload) send(c event.Command) {
+	switch {
+	case !w.has(c.Kind().Level()):
+	case w.oneIn(15):
+		w.late = append(w.late, c)
+	default:
+		w.commands = append(w.commands, c)
+	}
+}
+
+func (w *Workload) sendOne(commands ...event.Command) { w.send(of(w, commands...)) }
+
+func (w *Workload) has(level event.Level) bool {
+	return max(w.state.Roster().Level, event.LevelRuns) >= level
+}
+
+// uses reports whether a command shall use a feature. If the log has the feature, one in n commands does.
+func (w *Workload) uses(f *feature, n int) bool { return w.with[f] && w.has(f.level) && w.oneIn(n) }
