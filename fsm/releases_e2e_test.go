@@ -1,0 +1,131 @@
+//go:build e2e
+
+package fsm
+
+import (
+	"bytes"
+	"encoding/hex"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
+)
+
+// releases has the commits with which every later version stays compatible, the oldest first.
+var releases = []struct {
+	commit string
+	level  event.Level
+}{
+	{"2afd720", event.LevelRetention},
+	{"9ba5a33", event.LevelAccess},
+	{"06136c83", event.LevelArchive},
+	{"05d2caab", event.LevelRetries},
+	{"e089cd4c", event.LevelJobs},
+}
+
+var seedsToRecord = flag.String("record", "", "seeds such as 1,2,3, whose logs TestReleasesAgree adds to testdata/recorded")
+
+// TestReleasesAgree draws logs, and lets the state machine of each release apply them. This version must get the same hashes
+// and results.
+func TestReleasesAgree(t *testing.T) {
+	seeds := tier.Seeds(40, 1000)
+	if *seedsToRecord != "" {
+		seeds = nil
+		for seed := range strings.SplitSeq(*seedsToRecord, ",") {
+			seeds = append(seeds, must(strconv.ParseUint(seed, 10, 64)))
+		}
+	}
+	for _, release := range releases {
+		t.Run(release.commit, func(t *testing.T) {
+			t.Parallel()
+			recorder, kept := buildRecorder(t, release.commit), new(bytes.Buffer)
+			for _, seed := range seeds {
+				t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+					if recording := agree(t, recorder, drawLog(t, seed, release.level)); *seedsToRecord != "" {
+						kept.Write(recording)
+					}
+				})
+			}
+			for _, s := range situations(t) {
+				for level := range s.outcomes() {
+					if level <= release.level {
+						t.Run(fmt.Sprint(s.name, "/level=", level), func(t *testing.T) { agree(t, recorder, s.log(level)) })
+					}
+				}
+			}
+			if kept.Len() > 0 && !t.Failed() {
+				addRecording(t, release.commit, kept.Bytes())
+			}
+		})
+	}
+}
+
+// drawLog draws a log that stays at a level, or rises to it.
+func drawLog(t *testing.T, seed uint64, level event.Level) (log []*raft.Log) {
+	levels := [][]event.Level{{level}, {level - 2, level}, {level}, {level - 1, level - 1, level}}[seed%4]
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeader(t, seed<<8+uint64(level))
+		defer l.close(t)
+		for c := range l.lead(levels, slices.Repeat([]uint64{1}, 400)) {
+			log = append(log, c.Log)
+		}
+	})
+	return log
+}
+
+// agree lets a release apply a log, compares this version with it, and returns the recording.
+func agree(t *testing.T, recorder string, log []*raft.Log) []byte {
+	var lines []byte
+	for _, l := range log {
+		lines = fmt.Appendln(lines, asJSON(recordedEntry{Index: l.Index, Entry: hex.EncodeToString(l.Data)}))
+	}
+	recording := output(t, lines, recorder)
+	if applied := replayRecording(t, bytes.NewReader(recording)); applied != len(log) {
+		t.Fatalf("the release has applied %d of %d entries", applied, len(log))
+	}
+	return recording
+}
+
+// buildRecorder builds internal/test/recorder with the packages of a commit, and returns its path.
+func buildRecorder(t *testing.T, commit string) string {
+	dir := t.TempDir()
+	output(t, output(t, nil, "git", "-C", "..", "archive", commit), "tar", "-x", "-C", dir)
+	if err := os.CopyFS(filepath.Join(dir, "cmd", "recorder"), os.DirFS("../internal/test/recorder")); err != nil {
+		t.Fatal(err)
+	}
+	output(t, nil, "go", "build", "-C", dir, "-buildvcs=false", "./cmd/recorder")
+	return filepath.Join(dir, "recorder")
+}
+
+// addRecording appends to the file of a release, so older logs are never replaced.
+func addRecording(t *testing.T, commit string, recording []byte) {
+	file := must(os.OpenFile("testdata/recorded/"+commit+".ndjson.zst", os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644))
+	must(file.Write(must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBestCompression))).EncodeAll(recording, nil)))
+	if err := file.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func output(t *testing.T, input []byte, program string, args ...string) []byte {
+	t.Helper()
+	var complaint strings.Builder
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &complaint
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%v: %v\n%s", cmd, err, &complaint)
+	}
+	return out
+}
