@@ -45,9 +45,6 @@ func noteCall(tx *transaction, caller, child *stored.Run) error {
 // continueCall gives a run the caller and the work of the run whose question it answers. [planRun] has given the caller to a run
 // that waits for a host, but a host can also write the answer in a run of its own. r must be the active overlay's copy.
 func continueCall(tx *transaction, r *stored.Run, asked stored.StreamID) error {
-	if tx.level < event.LevelClaims {
-		return nil
-	}
 	asker, err := tx.state.runLookup.findRun(asked)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ func checkQueue(tx *transaction, c *event.CreateRun) event.Refusal {
 // planRun decides which hosts can get a new run, and what it waits for. The run must not be in the state yet. checkEvents has
 // accepted its first events.
 func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.Event) error {
-	if tx.level < event.LevelClaims || c.Holder != "" || len(events) != 1 {
+	if c.Holder != "" || len(events) != 1 {
 		return nil
 	}
 	d := event.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: startTime(tx, c), Caller: c.Caller, Job: c.Job}

@@ -145,12 +145,9 @@ func passedByRetry(tx *transaction, open []*stored.OpenRun) bool {
 	return tx.level >= event.LevelEndings && slices.ContainsFunc(open[1:], func(o *stored.OpenRun) bool { return o.Retry && !o.Queued() })
 }
 
-// takesBack reports whether a retry may repeat its answer to a question that is no longer pending. The turn of a queued
-// message has cancelled the question, but no host has seen that message.
+// takesBack reports whether a retry may repeat its answer to a question that the turn of a queued message has cancelled. It
+// may as long as no host has seen that message.
 func takesBack(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
-	if tx.level < event.LevelEndings || r.RetryOf() == "" || i.Status != event.InterruptCancelled || i.Answerer == "" {
-		return false, nil
-	}
 	by, gone, err := existingRun(tx, i.Answerer)
 	return gone == nil && err == nil && by.Thread == r.Thread && unseen(by), err
 }

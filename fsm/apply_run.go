@@ -120,7 +120,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 	case caller != nil:
 		err = noteCall(tx, caller, r)
 	}
-	if retried != nil && tx.level >= event.LevelEndings && err == nil {
+	if retried != nil && err == nil {
 		callChanged(tx, r.Thread)
 		if err = takeOverCalls(tx, r); err == nil {
 			err = deferAgain(tx, r, retried, c.Deferred)

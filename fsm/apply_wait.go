@@ -85,7 +85,7 @@ func shortenWait(tx *transaction, r *stored.Run, left event.Await) {
 // wakeInThread shortens the waits in a thread to what left returns. It also tells the hosts that wait there and keep their runs.
 func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.OpenRun) event.Await) error {
 	open := tx.state.openRuns.InThread(thread)
-	if len(open) == 0 || tx.level < event.LevelClaims {
+	if len(open) == 0 {
 		return nil
 	}
 	tx.touch(watchedWaits(thread))

@@ -115,8 +115,8 @@ func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, answer event
 	if !i.Terms.Expired(tx.clock().TimeOfDay()) || r.RetryOf() != "" {
 		return false, nil
 	}
-	if !answer.Cancelled || tx.level < event.LevelEndings {
-		return !answer.Cancelled, nil
+	if !answer.Cancelled {
+		return true, nil
 	}
 	asker, err := tx.state.runLookup.findRun(i.AskedBy)
 	return err == nil && asker.Unanswered(), err

@@ -29,7 +29,11 @@ func off(mechanism string) bool { return mechanism == switchedOff }
 `
 
 func TestMutationsAreCaught(t *testing.T) {
-	programs := compile(t)
+	var packages []string
+	for _, m := range mutations {
+		packages = append(packages, "./"+m.pkg)
+	}
+	programs := compile(t, withSwitches(t), packages...)
 	for _, m := range mutations {
 		t.Run(m.mechanism+"/"+m.test, func(t *testing.T) {
 			t.Parallel()
@@ -44,8 +48,8 @@ func TestMutationsAreCaught(t *testing.T) {
 	}
 }
 
-// compile builds the test programs with all switches, and returns their directory. The tag soak gives them many seeds.
-func compile(t *testing.T) (dir string) {
+// compile builds test programs with changed source files, and returns their directory. The tag soak gives them many seeds.
+func compile(t *testing.T, sources map[string]string, packages ...string) (dir string) {
 	dir = t.TempDir()
 	write := func(name string, content []byte) string {
 		file := filepath.Join(dir, strings.ReplaceAll(name, "/", "-"))
@@ -55,7 +59,7 @@ func compile(t *testing.T) (dir string) {
 		return file
 	}
 	replace := map[string]string{}
-	for file, source := range withSwitches(t) {
+	for file, source := range sources {
 		pkg := path.Dir(file)
 		replace[file] = write(file, []byte(source))
 		replace[pkg+"/off.go"] = write(pkg+"/off.go", fmt.Appendf(nil, offSource, path.Base(pkg)))
@@ -65,10 +69,7 @@ func compile(t *testing.T) (dir string) {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("go", "test", "-c", "-vet=off", "-tags=soak", "-overlay", write("overlay.json", overlay), "-o", dir+"/")
-	cmd.Dir = root
-	for _, m := range mutations {
-		cmd.Args = append(cmd.Args, "./"+m.pkg)
-	}
+	cmd.Dir, cmd.Args = root, append(cmd.Args, packages...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("compile the tests with the switches: %v\n%s", err, out)
 	}
