@@ -109,7 +109,9 @@ func (t *toolsFold) chunk(f *fields, s step, now moment) {
 	if s.start {
 		t.start(s.lane.id, s.lane.name, s.lane.parent, s.lane.sub, now, f.stamp())
 	}
-	t.arguments([]byte(s.lane.key), f.body(fDelta))
+	if s.content {
+		t.arguments([]byte(s.lane.key), f.body(fDelta))
+	}
 }
 
 // start adds a call, or opens an existing one again. The next arguments then replace the old ones, as in the
