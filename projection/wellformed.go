@@ -53,6 +53,12 @@ var stringFields = [...]uint64{
 	event.TypeSubagentStarted:         sSubagent,
 	event.TypeSubagentFinished:        1 << fSubagent,
 	event.TypeSubagentError:           1 << fSubagent,
+
+	event.TypeThinkingStart:              1 << fSubagent,
+	event.TypeThinkingEnd:                1 << fSubagent,
+	event.TypeThinkingTextMessageStart:   1 << fSubagent,
+	event.TypeThinkingTextMessageContent: 1<<fSubagent | sAnyDelta,
+	event.TypeThinkingTextMessageEnd:     1 << fSubagent,
 }
 
 func (f *fields) wellFormed() bool {
@@ -80,7 +86,7 @@ func (f *fields) forget(n field) { f.at[n].from, f.at[n].to = 0, 0 }
 // wellFormedValues checks the members that are not simply strings.
 func (f *fields) wellFormedValues() bool {
 	switch f.typ {
-	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeToolCallArgs:
+	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeThinkingTextMessageContent, event.TypeToolCallArgs:
 		return f.has(fDelta)
 	case event.TypeTextMessageStart, event.TypeTextMessageChunk:
 		if f.has(fRole) && textRole(f.body(fRole)) == roleNone {
