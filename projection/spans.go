@@ -123,7 +123,7 @@ func (s *spans) end(key spanKey) {
 func (s *spans) endSubagent(f *fields) {
 	key := spanKey{spanSubagent, "", string(f.key(fSubagent))}
 	if sp := s.open[key]; sp != nil && sp.end == "" {
-		sp.end = `{"type":"SUBAGENT_FINISHED","subagentRunId":` + string(f.get(fSubagent)) + `}`
+		sp.end = string(appendMember([]byte(`{"type":"SUBAGENT_FINISHED"`), "subagentRunId", string(f.get(fSubagent)))) + "}"
 		s.bytes += len(sp.end)
 	}
 }
