@@ -1,6 +1,9 @@
 package projection
 
-import "unicode/utf8"
+import (
+	"strings"
+	"unicode/utf8"
+)
 
 // AppendNewest appends the newest messages of a transcript as an array, at most n of them. It also returns how many older
 // ones it left out.
@@ -27,7 +30,7 @@ func beginning(body []byte, n int) []byte {
 			size = 2
 			if escape := body[at:]; len(escape) >= 6 && escape[1] == 'u' {
 				size = 6
-				if c := escape[3] | 0x20; escape[2]|0x20 == 'd' && (c == '8' || c == '9' || c == 'a' || c == 'b') && len(escape) >= 12 && escape[6] == '\\' {
+				if len(escape) >= 12 && escape[6] == '\\' && escape[7] == 'u' && isSurrogate(escape, "89ab") && isSurrogate(escape[6:], "cdef") {
 					size = 12 // two halves of a surrogate pair
 				}
 			}
@@ -38,4 +41,9 @@ func beginning(body []byte, n int) []byte {
 		at += size
 	}
 	return body[:at]
+}
+
+// isSurrogate reports whether an escape \uXXXX begins with the digit d, and has one of these digits after it.
+func isSurrogate(escape []byte, digits string) bool {
+	return escape[2]|0x20 == 'd' && strings.IndexByte(digits, escape[3]|0x20) >= 0
 }
