@@ -48,9 +48,6 @@ func equal(a, b *node) bool {
 
 // number reads a JSON number as JavaScript does. A number that is out of range becomes infinite.
 func number(raw []byte) (float64, error) {
-	if len(raw) == 0 || (raw[0] != '-' && (raw[0] < '0' || raw[0] > '9')) {
-		return 0, strconv.ErrSyntax
-	}
 	x, err := strconv.ParseFloat(string(raw), 64)
 	if ne, ok := err.(*strconv.NumError); ok && ne.Err == strconv.ErrRange {
 		err = nil

@@ -88,14 +88,14 @@ func (m *message) stringMember(name string) *string {
 	return nil
 }
 
-// setContent sets content to a JSON value, or to none if v is nil. It returns false if there is nothing to show.
-func (m *message) setContent(v []byte) bool {
+// setContent sets content to a JSON value, or to none if v is nil. The content of an activity must be an object.
+func (m *message) setContent(v []byte) {
 	m.kind, m.text, m.doc = contentNone, nil, nil
 	switch {
 	case v == nil || scan.IsNull(v):
 	case m.role == roleActivity:
 		if !scan.IsObject(v) {
-			return false
+			return
 		}
 		m.kind, m.doc = contentDoc, newDocument(v)
 	case scan.IsString(v):
@@ -108,7 +108,6 @@ func (m *message) setContent(v []byte) bool {
 	default:
 		m.setText(string(v))
 	}
-	return true
 }
 
 func parseCalls(raw []byte) []*call {

@@ -103,9 +103,6 @@ func pointer(raw []byte) ([]string, bool) {
 	}
 	tokens := strings.Split(s[1:], "/")
 	for i, t := range tokens {
-		if strings.IndexByte(t, '~') < 0 {
-			continue
-		}
 		for j := 0; j < len(t); j++ {
 			if t[j] == '~' && (j+1 == len(t) || (t[j+1] != '0' && t[j+1] != '1')) {
 				return nil, false
@@ -242,12 +239,9 @@ func index(t string, length int) (int, bool) {
 			return 0, false
 		}
 	}
-	if t == "" {
-		return 0, true
-	}
 	v, err := strconv.ParseFloat(t, 64)
 	if err != nil {
-		return 0, true // infinite
+		return 0, true // empty or infinite
 	}
 	return int(int32(uint32(uint64(math.Mod(v, 1<<32))))), true
 }

@@ -122,13 +122,7 @@ func (t *transcriptFold) runStarted(f *fields) {
 // input appends the messages of an input that are not in the conversation yet. It ignores envelopes, because they repeat
 // what the log contains.
 func (t *transcriptFold) input(raw []byte) {
-	if raw == nil {
-		return
-	}
-	msgs, ok := parseMessages(raw)
-	if !ok {
-		return
-	}
+	msgs, _ := parseMessages(raw)
 	for _, m := range msgs {
 		if t.conv.byID[keyOf(m.id)] == nil && !m.envelope() && !t.wasWithdrawn(m) {
 			t.push(m)

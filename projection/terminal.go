@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/scan"
 )
 
 // Terminal reads a run's terminal event: the error and the usage of a RUN_ERROR; the outcome, the usage and the result
@@ -18,16 +17,9 @@ func Terminal(raw []byte) (err *event.RunError, outcome, usage, result json.RawM
 	switch f.typ {
 	case event.TypeRunError:
 		err = &event.RunError{Message: goString(f.get(fMessage)), Code: goString(f.get(fCode))}
-		return err, nil, f.present(fUsage), nil
+		return err, nil, f.get(fUsage), nil
 	case event.TypeRunFinished:
-		return nil, f.present(fOutcome), f.present(fUsage), f.present(fResult)
+		return nil, f.get(fOutcome), f.get(fUsage), f.get(fResult)
 	}
 	return nil, nil, nil, nil
-}
-
-func (f *fields) present(n field) json.RawMessage {
-	if v := f.get(n); v != nil && !scan.IsNull(v) {
-		return json.RawMessage(v)
-	}
-	return nil
 }

@@ -68,10 +68,7 @@ func (t *toolsFold) Apply(r event.Record) {
 
 // take processes an event whose ids are unique.
 func (t *toolsFold) take(f *fields, now moment) {
-	s := t.lanes.take(f)
-	if s.reject {
-		return
-	}
+	s := t.lanes.take(f) // a rejected chunk has no lane and closes none, so it changes nothing
 	for _, ln := range s.closed {
 		if ln.kind == streamTool {
 			t.end([]byte(ln.key), now)

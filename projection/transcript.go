@@ -34,10 +34,7 @@ func (t *transcriptFold) Apply(r event.Record) {
 
 // take processes an event whose ids are unique.
 func (t *transcriptFold) take(f *fields) {
-	s := t.lanes.take(f)
-	if s.reject {
-		return
-	}
+	s := t.lanes.take(f) // a rejected chunk has no lane and closes none, so it changes nothing
 	for _, ln := range s.closed {
 		if ln.kind == streamTool {
 			t.callEnd([]byte(ln.key))
@@ -217,23 +214,20 @@ func (t *transcriptFold) callResult(f *fields) {
 	}
 	if e := t.conv.byID[string(f.key(fMessageID))].edit(); e != nil && f.has(fMessageID) && e.msg.role == roleTool && keyOf(e.msg.toolCallID) == string(f.key(fToolCallID)) {
 		m := *e.msg
-		if m.setContent(f.get(fContent)) {
-			m.sub = string(f.get(fSubagent))
-			m.meta = m.meta.clone()
-			t.forgetSetback(&m)
-			m.meta.merge(f.get(fMetadata))
-			t.bytes += m.size() - e.msg.size()
-			e.msg = &m
-		}
+		m.setContent(f.get(fContent))
+		m.sub = string(f.get(fSubagent))
+		m.meta = m.meta.clone()
+		t.forgetSetback(&m)
+		m.meta.merge(f.get(fMetadata))
+		t.bytes += m.size() - e.msg.size()
+		e.msg = &m
 		return
 	}
 	m := &message{
 		id: string(f.get(fMessageID)), role: roleTool,
 		toolCallID: string(f.get(fToolCallID)), sub: string(f.get(fSubagent)),
 	}
-	if !m.setContent(f.get(fContent)) {
-		return
-	}
+	m.setContent(f.get(fContent))
 	m.meta.merge(f.get(fMetadata))
 	ref, ok := t.conv.calls[string(f.key(fToolCallID))]
 	if !ok || !f.has(fToolCallID) {
