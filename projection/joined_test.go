@@ -17,73 +17,34 @@ func list(events ...[][]byte) string {
 	return strings.Join(all, "\n")
 }
 
-// These are the kinds of corrections. conformance/agui sends the results to the published client.
+// These are the kinds of corrections. Each line is an event for [expand]. With "-" it is only in the run, and with "+"
+// only the client gets it. The usual RUN_STARTED is not written. conformance/agui tests Joined with the published client.
 func TestJoinedClientsGetEventsThatPairUp(t *testing.T) {
 	t.Parallel()
-	const started = `{"type":"RUN_STARTED","threadId":"t","runId":"r"}`
-	const finished = `{"type":"RUN_FINISHED","threadId":"t","runId":"r"}`
-	for _, c := range []struct{ name, events, want string }{
-		{"ids that are missing", `{"type":"RUN_STARTED"}` + "\n" + `{"type":"RUN_FINISHED","runId":null}`,
-			started + "\n" + finished},
-		{"members of the input that are missing", `{"type":"RUN_STARTED","threadId":"t","runId":"r","input":{"state":1}}` + "\n" + finished,
-			`{"type":"RUN_STARTED","threadId":"t","runId":"r","input":{"state":1,"threadId":"t","runId":"r","messages":[]}}` + "\n" + finished},
-		{"an empty input", `{"type":"RUN_STARTED","threadId":"t","runId":"r","input":{}}`,
-			`{"type":"RUN_STARTED","threadId":"t","runId":"r","input":{"threadId":"t","runId":"r","messages":[]}}`},
-		{"a step and a subagent that stay open", started + `
-{"type":"STEP_STARTED","stepName":"s"}
-{"type":"SUBAGENT_STARTED","subagentRunId":"a","name":"n"}
-{"type":"STEP_STARTED","stepName":"s","subagentRunId":"a"}
-` + finished, started + `
-{"type":"STEP_STARTED","stepName":"s"}
-{"type":"SUBAGENT_STARTED","subagentRunId":"a","name":"n"}
-{"type":"STEP_STARTED","stepName":"s","subagentRunId":"a"}
-{"type":"STEP_FINISHED","stepName":"s","subagentRunId":"a"}
-{"type":"SUBAGENT_FINISHED","subagentRunId":"a"}
-{"type":"STEP_FINISHED","stepName":"s"}
-` + finished},
-		{"ends without a start", started + `
-{"type":"STEP_FINISHED","stepName":"s"}
-{"type":"SUBAGENT_FINISHED","subagentRunId":"a"}
-{"type":"REASONING_END","messageId":"m"}
-{"type":"THINKING_TEXT_MESSAGE_END"}
-` + finished, started + "\n" + finished},
-		{"a second start", started + `
-{"type":"REASONING_START","messageId":"m"}
-{"type":"REASONING_START","messageId":"m"}
-{"type":"REASONING_END","messageId":"m"}
-` + finished, started + `
-{"type":"REASONING_START","messageId":"m"}
-{"type":"REASONING_END","messageId":"m"}
-` + finished},
-		{"a step that another agent ends", started + `
-{"type":"STEP_STARTED","stepName":"s"}
-{"type":"STEP_FINISHED","stepName":"s","subagentRunId":"a"}`, started + `
-{"type":"STEP_STARTED","stepName":"s"}
-{"type":"STEP_FINISHED","stepName":"s"}`},
-		{"text that names another agent", started + `
-{"type":"TEXT_MESSAGE_START","messageId":"m"}
-{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"x","subagentRunId":"a"}`, started + `
-{"type":"TEXT_MESSAGE_START","messageId":"m"}
-{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"x"}`},
-		{"an event that is left out still ends a stream of chunks", started + `
-{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"x"}
-{"type":"STEP_FINISHED","stepName":"s"}`, started + `
-{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"x"}
-{"type":"STATE_DELTA","delta":[]}`},
-		{"an event without its members in a lenient run", started + `
-{"type":"TEXT_MESSAGE_CONTENT","message_id":"m","delta":"x"}
-{"type":"RUN_ERROR"}`, started + `
-{"type":"RUN_ERROR","message":""}`},
-	} {
-		client := Join("r", "t", New(KindTranscript))
-		var sent [][]byte
-		for _, e := range strings.Split(c.events, "\n") {
-			sent = append(sent, client.Event([]byte(e))...)
+	eachScript(t, "testdata/joined.txtar", func(t *testing.T, lines []string) {
+		if !strings.Contains(lines[0], "RUN_STARTED") {
+			lines = append([]string{"RUN_STARTED threadId=t runId=r"}, lines...)
 		}
-		if got := list(sent); got != c.want {
-			t.Errorf("%s:\n%s\nwant\n%s", c.name, got, c.want)
+		client, transcript := Join("r", "t", New(KindTranscript)), New(KindTranscript)
+		var got, want [][]byte
+		for _, line := range lines {
+			raw := expand(strings.TrimLeft(line, "+-"))
+			if line[0] != '-' {
+				want = append(want, raw)
+			}
+			if line[0] == '+' {
+				continue
+			}
+			if transcript.Apply(event.Record{Raw: raw}); Withdraws(raw) {
+				got = append(got, client.Withdrawal(raw, transcript)...)
+			} else {
+				got = append(got, client.Event(raw)...)
+			}
 		}
-	}
+		if list(got) != list(want) {
+			t.Errorf("got\n%s\nwant\n%s", list(got), list(want))
+		}
+	})
 }
 
 // Events that the client can read are sent as they were stored, byte for byte.
@@ -94,6 +55,7 @@ func TestJoinedClientsGetTheStoredBytes(t *testing.T) {
 		`{"type":"TEXT_MESSAGE_START","messageId":"m" ,"unknown":12345678901234567890}`, `{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"\ud83d"}`,
 		`{"type":"TEXT_MESSAGE_END","messageId":"m"}`, `{"type":"NOVELTY", "a":1}`, `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"f"}`,
 		`{"type":"TOOL_CALL_CHUNK", "delta":"{}"}`, `{"type":"STEP_STARTED","stepName":"s"}`, `{"type":"STEP_FINISHED" ,"stepName":"s"}`,
+		`{"type":"TEXT_MESSAGE_CHUNK","messageId":"n","subagentRunId":"a"}`, `{"type":"TOOL_CALL_CHUNK", "toolCallId":"d","toolCallName":"f","parentMessageId":"n"}`,
 		`{"type":"RUN_FINISHED","threadId":"t","runId":"r" }`,
 	}
 	for at := range events {
