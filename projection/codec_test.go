@@ -130,3 +130,23 @@ func TestUnmarshalRefuses(t *testing.T) {
 		}
 	}
 }
+
+// A checkpoint is refused if it has values that no events can give.
+func TestUnmarshalRefusesImpossibleValues(t *testing.T) {
+	t.Parallel()
+	for name, f := range map[string]Fold{
+		"an id that is no string":      &toolsFold{list: []*toolCall{{id: "7"}}},
+		"a call that is not listed":    &toolsFold{started: []*toolCall{{}}},
+		"a text stream without a role": &toolsFold{lanes: lanes{open: []*lane{{kind: streamText}}}},
+		"an unknown role":              &outlineFold{messages: []*writing{{role: roleOther + 1}}},
+		"an activity without content":  &transcriptFold{conv: conversation{head: &entry{msg: &message{role: roleActivity}}}},
+	} {
+		data, _ := f.MarshalBinary()
+		if err := f.UnmarshalBinary(data); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("%s: %v, want ErrCorrupt", name, err)
+		}
+	}
+	if err := New(KindTranscript).UnmarshalBinary([]byte{byte(KindTranscript), transcriptVersion, 0, 1, 0}); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a place without a message: %v, want ErrCorrupt", err)
+	}
+}

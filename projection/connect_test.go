@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -71,6 +72,18 @@ func displayOnly(a, b Fold) bool {
 	return odd || odder || display && slices.Equal(x, y)
 }
 
+// A client drops its messages only if their order is wrong. Then it also drops the activities between them.
+func TestConnectClearsOnlyAWrongOrder(t *testing.T) {
+	t.Parallel()
+	transcript := snapshotOf(`{"id":"a","role":"user"}`, `{"id":"plan","role":"activity"}`, `{"id":"b","role":"user"}`)
+	for known, clears := range map[string]bool{"a b": false, "a removed b": false, "b": true, "b a": true} {
+		got := list(Connect("r", "t", transcript, nil, strings.Fields(known)))
+		if strings.Contains(got, `"authoritativeActivityTypes":null`) != clears {
+			t.Errorf("a client with %q gets\n%s", known, got)
+		}
+	}
+}
+
 func TestConnectEnd(t *testing.T) {
 	t.Parallel()
 	i := json.RawMessage(`{"id":"i1","reason":"confirmation"}`)
@@ -83,6 +96,7 @@ func TestConnectEnd(t *testing.T) {
 		{`{"type":"RUN_FINISHED","outcome":{"type":"success"}}`, nil, `{"type":"RUN_FINISHED","outcome":{"type":"success"}}`},
 		{`{"type":"RUN_ERROR","message":"m"}`, nil, `{"type":"RUN_ERROR","message":"m"}`},
 		{waiting, []json.RawMessage{i}, waiting},
+		{waiting, []json.RawMessage{i, i}, strings.Replace(waiting, "[", "["+string(i)+",", 1)},
 		{waiting, nil, `{"type":"RUN_FINISHED","threadId":"t","runId":"r"}`},
 		{`{"type":"RUN_ERROR","message":"m"}`, []json.RawMessage{i}, waiting},
 	} {

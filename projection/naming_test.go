@@ -161,7 +161,7 @@ func TestNamesFollowAnySnapshot(t *testing.T) {
 	for _, r := range corpus.OfAgents(t) {
 		names := NamesOf(New(KindTranscript))
 		for _, e := range r.Events {
-			if got := names.Event(e); !bytes.Equal(got, e) {
+			if got := names.Event(e); !bytes.Equal(got, e) || &got[0] != &e[0] { // the event itself, not a copy
 				t.Errorf("%s: %s becomes %s", r.Name, e, got)
 			}
 		}

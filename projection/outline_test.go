@@ -71,6 +71,17 @@ func TestOutlineActivity(t *testing.T) {
 	})
 }
 
+// A long run has a limited number of groups. Its time does not go back when the clock of a new leader does.
+func TestOutlineOfALongRun(t *testing.T) {
+	t.Parallel()
+	run := records(slices.Repeat([]json.RawMessage{expand("RAW")}, 5*maxBursts))
+	latest := run[len(run)-1].Time
+	groups := outlineOf(t, append(run, event.Record{Offset: 5 * maxBursts, Time: 1, Raw: expand("RAW")})).Activity
+	if n := len(groups); n < maxBursts/4 || n > maxBursts || groups[n-1].LastAt != uint64(latest) {
+		t.Errorf("%d groups, the last is %+v", n, groups[n-1])
+	}
+}
+
 func TestOutlineEpochsAndMessages(t *testing.T) {
 	t.Parallel()
 	var records []event.Record
@@ -123,7 +134,7 @@ func TestOutlineHasWaitsAndTakenMessages(t *testing.T) {
 func TestBeginning(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		parts := rapid.SliceOf(rapid.SampledFrom([]string{"a", "é", "東", "🙂", `\n`, `\\`, `\"`, `\u00e9`, `\ud83d\ude00`})).Draw(t, "parts")
+		parts := rapid.SliceOf(rapid.SampledFrom([]string{"a", "é", "東", "🙂", `\n`, `\\`, `\"`, `\u00e9`, `\ud83d\ude00`, `\ud83d`})).Draw(t, "parts")
 		var body []byte
 		ends := []int{0}
 		for _, p := range parts {

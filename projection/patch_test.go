@@ -51,6 +51,7 @@ func TestPatch(t *testing.T) {
 		{`{"n":12345678901234567890,"m":1.50}`, `[{"op":"test","path":"/m","value":1.5},{"op":"copy","from":"/n","path":"/k"}]`, `{"n":12345678901234567890,"m":1.50,"k":12345678901234567890}`},
 		{`{"s":"\u0061\ud83d\ude00"}`, `[{"op":"test","path":"/s","value":"a😀"},{"op":"add","path":"/\ud83d","value":1}]`, `{"s":"\u0061\ud83d\ude00","\ud83d":1}`},
 		{`{"a":{"x":1,"y":[]}}`, `[{"op":"test","path":"/a","value":{"y":[],"x":1.0}}]`, `{"a":{"x":1,"y":[]}}`},
+		{`{"a":1,"b":2}`, `[{"op":"remove","path":"/a"},{"op":"test","path":"","value":{"b":2}}]`, `{"b":2}`},
 		// For every kind of change, a patch is applied completely or not at all.
 		{`{"a":1,"l":[1,2]}`, `[{"op":"add","path":"/b","value":1},{"op":"remove","path":"/a"},{"op":"add","path":"/l/0","value":0},{"op":"remove","path":"/l/2"},{"op":"replace","path":"/l/0","value":9},{"op":"replace","path":"","value":7},{"op":"remove","path":"/x"}]`, fails},
 		// A member that is removed and added again is at the end.
@@ -72,7 +73,11 @@ func TestPatch(t *testing.T) {
 		{`null`, `[{"op":"add","path":"/a","value":1}]`, fails},
 		{`{}`, `[{"op":"add","path":"/__proto__","value":1}]`, fails},
 		{`5`, `[{"op":"add","path":"/a/b","value":1}]`, fails},
+		{`[[],[]]`, `[{"op":"add","path":"/01/0","value":0}]`, fails},
+		{`[1,2]`, `[{"op":"add","path":"/","value":0}]`, `[0,1,2]`},
+		{`[1,2]`, `[{"op":"add","path":"/4294967295","value":0}]`, `[1,0,2]`},
 		// Malformed.
+		{`{}`, `[{"op":"add","path":[],"value":1}]`, fails},
 		{`{}`, `{}`, fails},
 		{`{}`, `[1]`, fails},
 		{`{}`, `[{"op":"add","path":"/a"}]`, fails},
@@ -89,6 +94,39 @@ func TestPatch(t *testing.T) {
 			}
 		case c.want != fails && (!ok || got != c.want):
 			t.Errorf("%s on %s = %s, %v; want %s", c.patch, c.doc, got, ok, c.want)
+		}
+	}
+}
+
+// The operation "test" tells any two different values apart, also inside of arrays and objects.
+func TestPatchComparesValues(t *testing.T) {
+	t.Parallel()
+	var values []string
+	for _, around := range []string{`%s`, `[%s]`, `[0,%s]`, `{"a":%s}`, `{"b":%s}`, `{"a":0,"b":[%s]}`} {
+		for _, v := range []string{`null`, `true`, `0`, `1`, `"1"`, `""`, `[]`, `{}`} {
+			values = append(values, fmt.Sprintf(around, v))
+		}
+	}
+	for _, a := range values {
+		for _, b := range values {
+			if _, same := patched(t, a, `[{"op":"test","path":"","value":`+b+`}]`); same != (a == b) {
+				t.Errorf("%s equals %s: %v", a, b, same)
+			}
+		}
+	}
+}
+
+// The limits also count the values that a patch has parsed.
+func TestPatchBoundsOfParsedValues(t *testing.T) {
+	t.Parallel()
+	const patch = `[{"op":"add","path":"/a/0/n","value":1},{"op":"copy","from":"","path":"/b"}]`
+	for value, fits := range map[string]bool{
+		`"small"`: true,
+		quote(strings.Repeat("x", maxDocumentBytes/2)):                                    false,
+		strings.Repeat("[", maxDocumentDepth-3) + strings.Repeat("]", maxDocumentDepth-3): false,
+	} {
+		if _, ok := patched(t, `{"a":[{"v":`+value+`}]}`, patch); ok != fits {
+			t.Errorf("%.10s is copied: %v", value, ok)
 		}
 	}
 }

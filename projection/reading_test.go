@@ -105,6 +105,18 @@ func TestJSONBetweenOtherWordsIsDecoded(t *testing.T) {
 	}
 }
 
+func TestLayersOfJSONAreLimited(t *testing.T) {
+	t.Parallel()
+	text := `\u00fc`
+	for layers := 1; layers <= maxJSONLayers+1; layers++ {
+		got := string(appendReadable(nil, []byte(`"`+text+`"`), maxJSONLayers))
+		if strings.Contains(got, "ü") != (layers <= maxJSONLayers) {
+			t.Errorf("%d layers are read as %s", layers, got)
+		}
+		text = string(bodyOf(`"` + text + `"`))
+	}
+}
+
 func FuzzReadableTextOnlyLosesEscapes(f *testing.F) {
 	f.Add(`a "\u00fc" {"b": "\"\\n\""} "\`)
 	f.Fuzz(func(t *testing.T, text string) {

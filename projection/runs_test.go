@@ -89,7 +89,7 @@ func anyEvent(t *rapid.T) json.RawMessage {
 		},
 		func() string {
 			return f(`"TOOL_CALL_RESULT","messageId":%s,"toolCallId":%s,"content":%s%s`, mid(), cid(), content(),
-				maybe("metadata", func() string { return `{"interrupted":true}` }))
+				maybe("metadata", func() string { return pick(`{"interrupted":true}`, `{"failed":true}`) }))
 		},
 		func() string { return f(`"REASONING_MESSAGE_START","messageId":%s,"role":"reasoning"%s`, mid(), sub()) },
 		func() string { return f(`"REASONING_MESSAGE_CONTENT","messageId":%s,"delta":%s`, mid(), delta()) },
@@ -115,6 +115,8 @@ func anyEvent(t *rapid.T) json.RawMessage {
 		func() string { return f(`"SUBAGENT_STARTED","subagentRunId":%s,"name":"n"`, pick(`"s1"`, `"s2"`)) },
 		func() string { return f(`"SUBAGENT_FINISHED","subagentRunId":%s`, pick(`"s1"`, `"s2"`)) },
 		func() string { return `"THINKING_START"` },
+		func() string { return `"THINKING_TEXT_MESSAGE_START"` + sub() },
+		func() string { return `"THINKING_TEXT_MESSAGE_CONTENT","delta":` + delta() },
 		func() string { return `"NOVELTY"` },
 	}
 	return json.RawMessage(`{"type":` + rapid.SampledFrom(events).Draw(t, "event")() + `}`)

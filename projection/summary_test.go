@@ -3,6 +3,7 @@ package projection
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,6 +60,38 @@ func TestUnusualUsage(t *testing.T) {
 	}
 }
 
+// Tokens are added for each model: those of steps to their run, and those of runs to their thread and the statistics.
+// The stored forms lose nothing on the way.
+func TestSumsOfStoredRuns(t *testing.T) {
+	const step = `{"type":"RAW","source":"runlog.record","event":{"usage":[{"model":"a","inputTokens":5,"cachedInputTokens":2},{"model":"b","outputTokens":1}]}}`
+	var thread ThreadSummary
+	var counts CountsDecoder
+	stats := NewStatistics()
+	for _, question := range []string{"first", "second"} {
+		run := tallyOf(step, step, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"u","role":"user","delta":"`+question+`"}`,
+			`{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"f"}`, `{"type":"TOOL_CALL_START","toolCallId":"d","toolCallName":"f"}`,
+			`{"type":"TOOL_CALL_RESULT","toolCallId":"c","metadata":{"interrupted":true}}`)
+		stored, err := counts.Decode(run.EncodeCounts())
+		if err != nil || !stored.Waits() || len(stored.Usage) != 2 {
+			t.Fatalf("counts: %+v, %v", stored, err)
+		}
+		stats.Add(stored, "t", event.StatusLost, false)
+		if thread, err = DecodeThreadSummary(thread.With(&run.RunSummary).Encode()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if thread.Summary != (event.Summary{Title: "first", ToolCalls: 4, InputTokens: 20, CachedInputTokens: 8, OutputTokens: 4}) {
+		t.Errorf("thread: %+v", thread.Summary)
+	}
+	usage := []event.ModelUsage{{Model: "a", InputTokens: 20, CachedInputTokens: 8}, {Model: "b", OutputTokens: 4}}
+	if got := stats.Stats(); !slices.Equal(got.Usage, usage) || got.Tools[0] != (event.ToolStats{Name: "f", Calls: 4, Interrupted: 2}) {
+		t.Errorf("statistics: %+v", got)
+	}
+	if got := new(Spending).JSON(); got != nil {
+		t.Errorf("a run without steps has spent %s", got)
+	}
+}
+
 // A call fails in a later run: after an approval, or in the client. History that repeats the result does not count again.
 func TestLateResults(t *testing.T) {
 	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"%s","toolCallName":"pay","delta":"{}"}`
@@ -94,7 +127,9 @@ func TestLateResultsHaveTheDurationOfTheirStep(t *testing.T) {
 	const call = `{"type":"TOOL_CALL_CHUNK","toolCallId":"%s","toolCallName":"%s","delta":"{}"}`
 	const result = `{"type":"TOOL_CALL_RESULT","messageId":"%[1]s-result","toolCallId":"%[1]s","content":""}`
 	answer := tallyOf(fmt.Sprintf(result, "no"), fmt.Sprintf(result, "a/b"),
-		`{"type":"RAW","source":"runlog.record","event":{"step":"tool:a%2Fb#1","result":"text","tookMs":300}}`)
+		`{"type":"RAW","source":"runlog.record","event":{"step":"tool:a%2Fb#1","result":"text","tookMs":300}}`,
+		`{"type":"RAW","source":"runlog.record","event":{"step":"model:no#1","tookMs":1}}`,
+		`{"type":"RAW","source":"other","event":{"step":"tool:no#1","tookMs":1}}`)
 	stored, err := new(CountsDecoder).Decode(answer.EncodeCounts())
 	if err != nil {
 		t.Fatal(err)
@@ -148,6 +183,16 @@ func TestTallierOfAHugeRun(t *testing.T) {
 	}
 	if tally := tallier.Tally(); tallier.Size() > 1<<10 || tally.Title != text[:titleRunes] || tally.ToolCalls != 1 {
 		t.Errorf("%d bytes for %+v", tallier.Size(), tally)
+	}
+}
+
+func TestCountsDecoderLimitsItsNames(t *testing.T) {
+	var d CountsDecoder
+	for i := range maxDecodedNames + 1 {
+		want := Tally{Calls: []TalliedCall{{Name: fmt.Sprint(i)}}}
+		if got, err := d.Decode(want.EncodeCounts()); err != nil || !slices.Equal(got.Calls, want.Calls) || len(d.names) != min(i+1, maxDecodedNames) {
+			t.Fatalf("tally %d: %+v, %v, with %d names", i, got, err, len(d.names))
+		}
 	}
 }
 

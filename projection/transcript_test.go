@@ -3,6 +3,7 @@ package projection
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/runlog/runlog/event"
@@ -38,6 +39,7 @@ func TestMalformedEventsAreIgnored(t *testing.T) {
 		`{"type":"TOOL_CALL_CHUNK","toolCallId":"c","delta":"x"}`,
 		`{"type":"MESSAGES_SNAPSHOT","messages":7}`,
 		`{"type":"ACTIVITY_SNAPSHOT","messageId":"a","activityType":"p","content":[]}`,
+		`{"v":1,"seq":0,"chunk":{"type":"TEXT_MESSAGE_START",7}}`,
 		`{"type":7}`, `{}`, `[]`, `null`, ``, `{"type":"TEXT_MESSAGE_START"`,
 		`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"on"}`,
 	} {
@@ -56,4 +58,18 @@ func TestNewPanicsOnAnUnknownKind(t *testing.T) {
 		}
 	}()
 	New(9)
+}
+
+// Caches rely on Size, so it counts content of every kind.
+func TestSizeCountsContent(t *testing.T) {
+	t.Parallel()
+	text := strings.Repeat("x", 10_000)
+	for _, format := range []string{
+		`TEXT_MESSAGE_CHUNK messageId=m delta=%s`, `TEXT_MESSAGE_START messageId=m metadata={"a":%q}`,
+		`TOOL_CALL_CHUNK toolCallId=c toolCallName=f delta=%s`, `TOOL_CALL_RESULT content=%s`, `ACTIVITY_SNAPSHOT content={"a":%q}`,
+	} {
+		if size := foldRaw(string(expand(fmt.Sprintf(format, text)))).Size(); size < len(text) || size > len(text)+1000 {
+			t.Errorf("%s: %d bytes", format, size)
+		}
+	}
 }

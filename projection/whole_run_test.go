@@ -31,6 +31,9 @@ func compareWholeRun(t interface{ Fatalf(string, ...any) }, rs []event.Record, n
 	if got, want := whole.Tally(), tallier.Tally(); !reflect.DeepEqual(got, want) {
 		t.Fatalf("the tally is %+v, want %+v", got, want)
 	}
+	if texts, _ := whole.Texts(); (texts == nil) != tooLarge {
+		t.Fatalf("has texts: %v, but too large is %v", texts != nil, tooLarge)
+	}
 	transcript, tools := whole.Folds()
 	for i, fold := range []Fold{transcript, tools} {
 		if (fold == nil) != tooLarge {
@@ -54,5 +57,20 @@ func TestWholeRunsOfTheCorpus(t *testing.T) {
 	t.Parallel()
 	for _, run := range corpus.OfAgents(t) {
 		compareWholeRun(t, records(run.Events), 7, math.MaxInt)
+	}
+}
+
+func TestReaderOfTextsCanStop(t *testing.T) {
+	t.Parallel()
+	whole := NewWholeRun(1, math.MaxInt)
+	whole.Apply(event.Record{Raw: expand(`MESSAGES_SNAPSHOT messages=[{"content":"a"},{"content":"b"},{"content":"c"}]`)})
+	texts, _ := whole.Texts()
+	read := ""
+	texts(func(text []byte) bool {
+		read += string(text)
+		return len(read) < 2
+	})
+	if read != "ab" {
+		t.Errorf("read %q", read)
 	}
 }

@@ -1,0 +1,78 @@
+package projection
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/tidwall/gjson"
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+)
+
+// anyMember draws the name of one of an event's members.
+func anyMember(t *rapid.T, raw []byte) string {
+	names := gjson.GetBytes(raw, "@keys").Array()
+	slices.Reverse(names) // rapid prefers the first ones, and an event without its type is only ignored
+	return rapid.SampledFrom(names).Draw(t, "member").Str
+}
+
+// Whatever values the members of events have, all folds are JSON and can continue from a checkpoint. A client that
+// joins gets only events that it can read.
+func TestMembersOfTheWrongForm(t *testing.T) {
+	t.Parallel()
+	values := rapid.SampledFrom([]string{`{"a":"b"}`, `null`, `["a"]`, `123`, `""`, `true`})
+	rapid.Check(t, func(t *rapid.T) {
+		run := anyRun(t)
+		for i, r := range run {
+			if rapid.Bool().Draw(t, "wrong") {
+				run[i].Raw = replaceMember(r.Raw, anyMember(t, r.Raw), []byte(values.Draw(t, "value")))
+			}
+		}
+		cut := rapid.IntRange(0, len(run)).Draw(t, "cut")
+		for _, kind := range kinds {
+			checkCut(t, kind, run, cut)
+		}
+		transcript := foldAll(KindTranscript, run[:cut])
+		client := Join("r", "t", transcript)
+		var sent [][]byte
+		for _, raw := range Prelude("r", "t", transcript, nil) {
+			if !json.Valid(raw) {
+				t.Fatalf("the prelude has %s", raw)
+			}
+			sent = append(sent, client.Tell(raw)...)
+		}
+		for _, r := range run[cut:] {
+			sent = append(sent, client.Event(r.Raw)...)
+		}
+		for _, raw := range sent {
+			if e, err := event.ParseEvent(raw); err != nil || e.Header.Flaw != "" {
+				t.Fatalf("the client gets %s: %v %s", raw, err, e.Header.Flaw)
+			}
+		}
+	})
+}
+
+// A member that is null counts as absent, except for the state. As in JSON.parse, the last member with a name counts,
+// and the name can have escapes.
+func TestNullIsAbsent(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		absent := anyRun(t)
+		null := slices.Clone(absent)
+		for i, r := range absent {
+			if name := anyMember(t, r.Raw); name != "snapshot" && rapid.Bool().Draw(t, "null") {
+				absent[i].Raw = without(r.Raw, name)
+				null[i].Raw = fmt.Appendf(nil, `%s,"\u%04x%s":null}`, r.Raw[:len(r.Raw)-1], name[0], name[1:])
+			}
+		}
+		for _, kind := range kinds {
+			if got, want := foldAll(kind, null).AppendJSON(nil), foldAll(kind, absent).AppendJSON(nil); !bytes.Equal(got, want) {
+				t.Fatalf("%s:\n got %s\nwant %s", kind, got, want)
+			}
+		}
+	})
+}
