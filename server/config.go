@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/access"
@@ -98,9 +99,10 @@ type Config struct {
 	Skips bool
 	// Listener replaces the TCP listener on HTTPAddr in tests.
 	Listener net.Listener
-	// AdjustLog and AdjustAPI let tests change the configuration of a part before it opens.
-	AdjustLog func(*raftlog.Config)
-	AdjustAPI func(*gateway.Config)
+	// AdjustState, AdjustLog and AdjustAPI let tests change the configuration of a part before it opens.
+	AdjustState func(*fsm.Config)
+	AdjustLog   func(*raftlog.Config)
+	AdjustAPI   func(*gateway.Config)
 
 	access *access.Checker  // nil: everybody may do everything
 	disk   *diskspace.Watch // nil: there is always enough space

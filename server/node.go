@@ -105,10 +105,14 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 		}
 	}
 	n.archive = archive.New(c.Archive, c.log)
-	n.state, err = openState(c.Dir, fsm.Config{
+	state := fsm.Config{
 		Dir: c.stateDir(), Packs: n.archive.Packs(), Indexes: n.archive.Indexes(), IndexEvery: c.IndexEvery, IndexBytes: c.IndexBytes,
 		SpareDisk: c.spareDisk, Logger: c.log, Registerer: registry, Fatal: n.failState,
-	})
+	}
+	if c.AdjustState != nil {
+		c.AdjustState(&state)
+	}
+	n.state, err = openState(c.Dir, state)
 	if err != nil {
 		return err
 	}
