@@ -44,13 +44,13 @@ func (s *story) check(seen []string) {
 	if terminals != 1 || !isTerminal(raws[len(raws)-1]) {
 		s.t.Errorf("%s: %d terminals in\n%s", s.id, terminals, linesOf(got))
 	}
+	s.whole = s.run
 	switch {
 	case s.lost:
 		s.checkLost(got)
+		s.whole = got
 	case s.exact && linesOf(got) != linesOf(s.run):
 		s.t.Errorf("%s is\n%s\nnot\n%s", s.id, linesOf(got), linesOf(s.run))
-	default:
-		s.checkFolds(got)
 	}
 	if r, err := reader.Run(context.Background(), s.id, client.View{}); err != nil || strings.Contains(string(r.Metadata), "zombie") {
 		s.t.Errorf("%s: metadata %s, error %v", s.id, r.Metadata, err)
@@ -114,12 +114,11 @@ func openAfter(events []event.Event) map[string]int {
 	return owed
 }
 
-func (s *story) checkFolds(got []event.Event) {
-	is, want := agentrun.Folds(got), agentrun.Folds(s.run)
-	for i, name := range []string{"transcript", "tool history", "state"} {
-		if agentrun.Canonical(is[i]) != agentrun.Canonical(want[i]) {
-			s.t.Errorf("%s: the %s is\n%s\nnot\n%s", s.id, name, is[i], want[i])
-		}
+// checkServed compares what each node serves with the projections of the uninterrupted run. All nodes must be up.
+func (s *story) checkServed() {
+	want := agentrun.Folds(s.whole)
+	if err := allNodesServe(s.c, s.id, projections{transcriptView: want[0], toolsView: want[1], stateView: want[2]}); err != nil {
+		s.t.Errorf("%s: %v", s.id, err)
 	}
 }
 

@@ -28,7 +28,7 @@ var takeovers struct{ runs, continued, replayed, open, writing, stolen, fenced, 
 // another host. Sometimes another host takes over, and sometimes none does. Nodes are disconnected, die, stall
 // and change the leader. These laws must hold:
 //
-//   - A run's projections are the same as with a single host.
+//   - Each node serves the same projections as for a run with a single host.
 //   - A reader who is there all the time sees the log once.
 //   - A fenced host writes nothing.
 //   - A run without its host can be taken over, or ends exactly once when its lease has expired. Neither happens to a run
@@ -50,8 +50,10 @@ func takeoverSchedule(t *testing.T, seed uint64) {
 	c := testcluster.Start(t, testcluster.Log(w.adjust))
 	w.c = c
 	var wg sync.WaitGroup
+	var stories []*story
 	for k := range 6 {
 		s := &story{t: t, c: c, weather: w, id: event.RunID(fmt.Sprint("run-", k)), rnd: rand.New(rand.NewPCG(rnd.Uint64(), 3))}
+		stories = append(stories, s)
 		wg.Go(s.play)
 	}
 	ctx, stop := context.WithCancel(t.Context())
@@ -62,6 +64,12 @@ func takeoverSchedule(t *testing.T, seed uint64) {
 	stop()
 	faults.Wait()
 	c.RequireSameState()
+	if t.Failed() {
+		return // a story may be incomplete
+	}
+	for _, s := range stories {
+		s.checkServed()
+	}
 }
 
 // story is one run and its hosts.
@@ -72,6 +80,7 @@ type story struct {
 	id      event.RunID
 	rnd     *rand.Rand
 	run     []event.Event // the events that one undisturbed host would have written
+	whole   []event.Event // set by check: run, or the checked log if the cluster ended the run
 
 	exact   bool        // the log is a prefix of run, byte for byte
 	written int         // number of events in run that a host knows to be in the log

@@ -9,8 +9,7 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// Folds returns the projections of a log. Offsets and times of tool calls are left out, because they depend on
-// how texts are split into deltas.
+// Folds returns the projections of a log. The tool history is [WithoutPositions].
 func Folds(events []event.Event) [3]string {
 	var out [3]string
 	for i, kind := range []projection.Kind{projection.KindTranscript, projection.KindTools, projection.KindState} {
@@ -20,8 +19,15 @@ func Folds(events []event.Event) [3]string {
 		}
 		out[i] = string(f.AppendJSON(nil))
 	}
+	out[1] = WithoutPositions(out[1])
+	return out
+}
+
+// WithoutPositions removes the offsets and times from a tool history. They depend on how texts are split into deltas, and
+// on when they were written.
+func WithoutPositions(history string) string {
 	var calls []map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(out[1]), &calls); err != nil {
+	if err := json.Unmarshal([]byte(history), &calls); err != nil {
 		panic(err)
 	}
 	for _, c := range calls {
@@ -33,6 +39,5 @@ func Folds(events []event.Event) [3]string {
 	if err != nil {
 		panic(err)
 	}
-	out[1] = string(b)
-	return out
+	return string(b)
 }

@@ -29,6 +29,8 @@ var (
 type Run struct {
 	Name   string
 	Events []json.RawMessage
+	// Messages is the transcript that the published client has computed. Generated runs have none.
+	Messages json.RawMessage
 
 	// The error of the published client's verifier is in one of these fields.
 	VerifyError *string

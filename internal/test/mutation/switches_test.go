@@ -12,6 +12,7 @@ const root = "../../.."
 // switches replace a text of the product. The new text behaves like the old one, unless off returns true.
 var switches = []struct{ file, was, is string }{
 	{"fsm/apply_append.go", "case epoch != nil && *epoch != r.Epoch:", `case epoch != nil && (*epoch > r.Epoch || *epoch < r.Epoch && !off("fence")):`},
+	{"fsm/project.go", "fold.Apply(r)", `if kind != projection.KindTranscript || r.Epoch == s.run.Epoch || !off("transcripts keep earlier epochs") { fold.Apply(r) }`},
 	{"fsm/tx_producer.go", "p.ref.Seq <= p.known.LastSeq", `p.ref.Seq <= p.known.LastSeq && !off("duplicate check")`},
 	{"fsm/apply_lease.go", "r.Epoch != epoch || r.Tail != tail ||", `r.Epoch != epoch && !off("expiry checks the epoch") || r.Tail != tail && !off("expiry checks the tail") ||`},
 	{"fsm/apply.go", "if l.Index <= m.applied.get() {", `if l.Index <= m.applied.get() && !off("applied entries are skipped") {`},
@@ -36,8 +37,11 @@ var switches = []struct{ file, was, is string }{
 // there the test must also say the expected reason.
 var mutations = []struct{ mechanism, pkg, test, says string }{
 	{"fence", "proptest", "TestMachineAgreesWithModel", ""},
+	{"fence", "proptest", "TestTakeoverAtAnyOffset", "is not fenced: its append returned <nil>"},
 	{"fence", "proptest", "TestTakeoverUnseen", "and got <nil>"},
 	{"fence", "proptest/sim", "TestSimulation", "a replaced host writes nothing"},
+	{"transcripts keep earlier epochs", "proptest", "TestTakeoverAtAnyOffset", "serves another transcript"},
+	{"transcripts keep earlier epochs", "proptest", "TestTakeoverUnseen", "serves another transcript"},
 	{"duplicate check", "proptest", "TestMachineAgreesWithModel", ""},
 	{"expiry checks the tail", "proptest", "TestMachineAgreesWithModel", ""},
 	{"expiry checks the epoch", "proptest", "TestMachineAgreesWithModel", ""},
