@@ -1,6 +1,9 @@
 package projection
 
-import "slices"
+import (
+	"slices"
+	"strconv"
+)
 
 // conversation is the messages array with indexes. The client's reducer searches the array for "the first message with
 // this id", "the first message that owns this call" and "after the tool messages that follow it". Here the indexes
@@ -40,6 +43,41 @@ type callRef struct {
 
 func (c *conversation) reset() {
 	*c = conversation{byID: make(map[string]*entry), calls: make(map[string]callRef)}
+}
+
+// placeFor returns the first of id, id--m2, id--m3 … that is free, or whose message is the same as the caller's. In the
+// second case it also returns the entry. Ids are JSON strings, and an absent id stays absent.
+//
+// [naming] does not see the messages. So it can name a message that is gone, and whose id now belongs to another one.
+func (c *conversation) placeFor(id string, same func(*message) bool) (string, *entry) {
+	if id == "" {
+		return "", nil
+	}
+	for name, n := id, 2; ; n++ {
+		if e := c.byID[keyOf(name)]; e == nil || same(e.msg) {
+			return name, e
+		}
+		name = id[:len(id)-1] + placeMark + strconv.Itoa(n) + `"`
+	}
+}
+
+// freeID returns the id for a new message; see [conversation.placeFor].
+func (c *conversation) freeID(id string) string {
+	id, _ = c.placeFor(id, func(*message) bool { return false })
+	return id
+}
+
+// renameRepeats gives a free id to each message that has the id of an earlier one.
+func (c *conversation) renameRepeats() {
+	if !c.repeats {
+		return
+	}
+	for e := c.head; e != nil; e = e.next {
+		if m := e.msg; m.id != "" && c.byID[keyOf(m.id)].msg != m {
+			e.edit().msg.id = c.freeID(m.id)
+			c.byID[keyOf(m.id)] = e
+		}
+	}
 }
 
 // push appends m.

@@ -11,14 +11,15 @@
 // Producers use ids again. So before an event reaches the reducer, naming gives each message and each call an id that
 // is unique in the thread. Where the client would throw an error and stop reading the run, the fold ignores only the
 // event that it cannot read. It also uses events in which required fields are absent, because recorded runs contain
-// many of them. An absent id counts as an id of its own.
+// many of them. An absent id counts as an id of its own. Where the client would still add a second message with an id,
+// the fold gives it another one; see [conversation.placeFor].
 //
 // The deprecated THINKING_* events (up to AG-UI 0.0.59) are reasoning. They have no ids, and each client creates random
 // ones. Here they get numbers.
 //
 // # Withdrawal
 //
-// An END event can withdraw its message or call; see [event.WithdrawnKey]. This is the one place where the folds differ
+// An END event can withdraw its message or call; see [event.WithdrawnKey]. Here the folds differ
 // from the published client, which keeps everything. [Joined.Withdrawal] brings a client to the same messages.
 //
 // # Threads

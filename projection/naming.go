@@ -141,6 +141,7 @@ func (n *naming) unique(space idSpace, id string, count int) (string, int) {
 const (
 	countMark = "--"
 	runMark   = "--r"
+	placeMark = "--m" // only for [conversation.placeFor], so naming never creates the same id
 )
 
 func numbered(id string, count int) string {

@@ -1,6 +1,9 @@
 package projection
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // A tool can run again in a later run, after it has failed, was interrupted or was denied. Its call then gets a second
 // result. Models accept only one, and the first one is no longer true.
@@ -14,7 +17,11 @@ func (m *message) isSetback() bool {
 
 // runOf returns the number of the run that added a message. It is 0 for the input of the first run.
 func (t *transcriptFold) runOf(m *message) uint64 {
-	return t.names.used[hashID(messageIDs, keyOf(m.id))]
+	id := keyOf(m.id)
+	if at := strings.LastIndex(id, placeMark); at >= 0 && !t.names.known(messageIDs, id) {
+		id = id[:at]
+	}
+	return t.names.used[hashID(messageIDs, id)]
 }
 
 // replacedResults returns the setbacks for whose calls a later run has added another message. The fold keeps them, so

@@ -52,6 +52,7 @@ func (t *transcriptFold) messagesSnapshot(f *fields) {
 		}
 	}
 	t.conv.rebuild(keepResults(msgs))
+	t.conv.renameRepeats()
 	t.bytes = 0
 	for _, m := range msgs {
 		t.bytes += m.size()

@@ -173,6 +173,7 @@ func (t *transcriptFold) callOwner(callID, parent, sub string) *entry {
 			id = parent
 		}
 	}
+	id = t.conv.freeID(id)
 	m := &message{id: id, role: roleAssistant, hasCalls: true}
 	if t.conv.byID[keyOf(id)] == nil {
 		m.sub = sub
@@ -212,7 +213,10 @@ func (t *transcriptFold) callResult(f *fields) {
 	if t.names.answersWithdrawn(f) {
 		return
 	}
-	if e := t.conv.byID[string(f.key(fMessageID))].edit(); e != nil && f.has(fMessageID) && e.msg.role == roleTool && keyOf(e.msg.toolCallID) == string(f.key(fToolCallID)) {
+	id, e := t.conv.placeFor(string(f.get(fMessageID)), func(m *message) bool {
+		return m.role == roleTool && keyOf(m.toolCallID) == string(f.key(fToolCallID))
+	})
+	if e.edit() != nil {
 		m := *e.msg
 		m.setContent(f.get(fContent))
 		m.sub = string(f.get(fSubagent))
@@ -224,7 +228,7 @@ func (t *transcriptFold) callResult(f *fields) {
 		return
 	}
 	m := &message{
-		id: string(f.get(fMessageID)), role: roleTool,
+		id: id, role: roleTool,
 		toolCallID: string(f.get(fToolCallID)), sub: string(f.get(fSubagent)),
 	}
 	m.setContent(f.get(fContent))

@@ -6,6 +6,11 @@ import { fold, unique } from "./folds.mjs";
 import { generate, generateLegal } from "./generate.mjs";
 import { corpus, own, threads, withIds } from "./runs.mjs";
 
+function repeatsAnId(messages) {
+  const ids = messages.flatMap(({ id }) => id ?? []);
+  return new Set(ids).size < ids.length;
+}
+
 // Below, the client gets the same events as our folds, with unique ids.
 async function comparePrefixes(runs) {
   const ours = fold(runs);
@@ -14,6 +19,10 @@ async function comparePrefixes(runs) {
     const { rows } = await prefixes(run.events);
     for (const [n, row] of rows.entries()) {
       const { messages, state } = ours[i].prefixes[n];
+      if (repeatsAnId(JSON.parse(row).messages)) { // from here on, the transcript differs on purpose
+        assert.ok(!repeatsAnId(messages), `${run.name}: an id stands twice after event ${n}`);
+        break;
+      }
       assert.deepEqual({ messages: known(messages), state }, JSON.parse(row), `${run.name}: after event ${n}, ${JSON.stringify(run.events[n])}`);
       compared++;
     }
