@@ -7,6 +7,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	tier.Checks(15) // most cases open several machines
+	tier.Checks(30) // most cases open several machines
 	m.Run()
 }

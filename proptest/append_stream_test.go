@@ -90,7 +90,7 @@ func TestAppendStreams(t *testing.T) {
 	t.Parallel()
 	var streams int64
 	play := func(t *testing.T, seed uint64) { streams += streamSchedule(t, seed) }
-	for _, seed := range seeds(1, 25) {
+	for _, seed := range seeds(2, 25) {
 		schedule(t, seed, play)
 	}
 	for seed := uint64(1); streams == 0 && seed < 8; seed++ { // early failures can keep the client at single requests

@@ -12,7 +12,7 @@ import (
 var schedules = flag.Int("schedules", 0, "how many fault schedules each cluster law goes through; 0: the tier decides")
 
 func TestMain(m *testing.M) {
-	tier.Checks(20) // each case opens a state machine
+	tier.Checks(40) // each case opens a state machine or a cluster
 	m.Run()
 }
 

@@ -35,7 +35,7 @@ var takeovers struct{ runs, continued, replayed, open, writing, stolen, fenced, 
 //     whose host lives.
 func TestTakeoverUnseen(t *testing.T) {
 	t.Parallel()
-	all := seeds(1, 50)
+	all := seeds(2, 50)
 	for _, seed := range all {
 		schedule(t, seed, takeoverSchedule)
 	}

@@ -7,6 +7,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	tier.Checks(15) // each case tries every cut of a run
+	tier.Checks(30) // each case tries every cut of a run
 	m.Run()
 }

@@ -7,6 +7,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	tier.Checks(12) // each case syncs many files
+	tier.Checks(25) // each case syncs many files
 	m.Run()
 }
