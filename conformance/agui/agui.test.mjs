@@ -122,6 +122,11 @@ test("every prefix of our own runs", async (t) => {
 test("every prefix of random runs", async (t) => {
   t.diagnostic(`${await comparePrefixes(numbered(seeds, (i) => generate(i, 60)))} prefixes of ${seeds} runs`);
 });
+test("a run in which the client repeats an id", async () => {
+  const events = generate(704, 60);
+  assert.ok((await prefixes(unique([{ name: "repeats", events }])[0].events)).rows.some((row) => repeatsAnId(JSON.parse(row).messages)));
+  await comparePrefixes([{ name: "repeats", events }]);
+});
 test("joining the corpus anywhere", async (t) => {
   t.diagnostic(`${await comparePreludes(ofCorpus)}`);
 });
