@@ -124,6 +124,7 @@ func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		ctx, awaited := context.Background(), map[event.RunID][]event.CallID{}
+		deferred := map[event.ThreadID]bool{} // no host waits for such a child, so its end wakes nobody
 		for c := range l.draw(t, 400) {
 			for i, command := range c.entry.Commands {
 				if w, ok := command.(*event.ReleaseToWait); ok && c.results[i].Refusal == nil {
@@ -135,11 +136,12 @@ func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
 					continue
 				}
 				r, await := must(l.RunHead(ctx, o.ID)), o.Await()
+				deferred[r.ThreadID] = deferred[r.ThreadID] || r.DeferOn != 0
 				caller, _ := l.RunHead(ctx, r.CallerRunID)
 				isOpen := func(call event.CallID) bool {
 					id, ended, _ := l.Called(ctx, call.Thread(r.ThreadID))
 					child, _ := l.RunHead(ctx, id)
-					return !ended || child.DeferOn != 0 // no host waits for a deferred child
+					return !ended || child.DeferOn != 0 || deferred[call.Thread(r.ThreadID)]
 				}
 				switch thread := l.openRuns.InThread(r.ThreadID); {
 				case o.Queued() && thread[0] == o:

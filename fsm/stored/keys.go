@@ -115,7 +115,7 @@ func SubscriptionKey(id event.SubscriptionID) []byte {
 	return append([]byte{KeySubscription}, id...)
 }
 
-// LinkKey is the key of what a subscription acknowledged of a stream; see also LateLinkKey.
+// LinkKey is the key of what a subscription acknowledged of a stream.
 func LinkKey(sid StreamID, name event.StreamName) []byte {
 	return append(LogKey(keySubscribed, sid), name...)
 }
