@@ -40,8 +40,8 @@ func TestOldRulesArePinned(t *testing.T) {
 	for _, check := range checks {
 		t.Run(check, func(t *testing.T) {
 			t.Parallel()
-			if _, err := without(check); err == nil {
-				t.Error("no test fails without this check")
+			if output, err := without(check); !strings.Contains(string(output), "--- FAIL") {
+				t.Errorf("no test fails without this check: %v", err)
 			}
 		})
 	}
