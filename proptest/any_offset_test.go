@@ -10,7 +10,8 @@ import (
 // TestTakeoverAtAnyOffset checks the promise that runlog was built for: a takeover at any offset yields the transcript of
 // the uninterrupted run. The same holds for the tool history, the state and the terminal status, on all three nodes.
 //
-// The examples cover each feature and each ending. rapid draws their combinations.
+// The examples cover each feature and each ending. rapid draws their combinations. The nodes run in this process, in
+// virtual time.
 func TestTakeoverAtAnyOffset(t *testing.T) {
 	t.Parallel()
 	for name, example := range exampleConversations() {
@@ -47,13 +48,14 @@ func checkEveryOffset(t *testing.T, run runScript, seed uint64) error {
 			}
 			r.writeToEnd()
 			r.requireAllNodesServe(want.atEnd)
-			return r.close()
+			return r.close() // with the first error of the steps above
 		})
 	})
 }
 
-// plansFor cuts a run at every offset, in all four ways. Each offset also gets one plan with a second takeover, at the same
-// offset or a later one. The seed chooses that plan, and how replays split their texts.
+// plansFor cuts a run at every offset, in four ways: the new host steals the lease or waits for its end, and then continues
+// or replays. Each offset also gets one plan with a second takeover, at the same offset or a later one.
+// The seed chooses that plan, and how replays split their texts.
 func plansFor(run runScript, seed uint64) (plans []takeoverPlan) {
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	ways := []takeoverWay{{steals, continues}, {steals, replays}, {waits, continues}, {waits, replays}}
