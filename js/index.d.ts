@@ -91,7 +91,7 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
 
 /**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
- * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged` or `context_lost`.
+ * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged` or `context_lost`, `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -155,6 +155,8 @@ export interface Options {
   tenant?: string;
   /** Called with each error that the client repeats the request for. */
   onRetry?: (error: RunlogError) => void;
+  /** With `false`, this client wraps neither `process.emit` nor p-queue. An unhandled error of an agent then ends the process. Default: true. */
+  globalHooks?: boolean;
 }
 
 export interface RecordOptions {
@@ -253,9 +255,10 @@ export interface StepRunner {
   /**
    * Returns the inputs of the runs that are queued behind this one, oldest first. Their messages become part of this run, and
    * those runs end. With `waitMs`, which may be `Infinity`, it waits for the first one as `sleep` does, and returns `[]` after that time.
-   * After it has lost a race, it takes no message until it is awaited again.
+   * In a race or beside other work, give it a `signal`. It then listens until the agent aborts that, and rejects with the reason.
+   * If it returns inputs all the same, it has taken them. The default of `waitMs` is `Infinity` with a signal, and otherwise 0.
    */
-  inbox(name: string, options?: { waitMs?: number }): Promise<Array<Record<string, any>>>;
+  inbox(name: string, options?: { waitMs?: number; signal?: AbortSignal }): Promise<Array<Record<string, any>>>;
   /**
    * Creates a child run with this input, once, and waits for it as `sleep` does. Returns what the child's agent returns, as JSON.
    * Rejects with `StepFailed` if the child does not complete.

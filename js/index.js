@@ -79,13 +79,13 @@ export class Runlog {
    * @param {import("./index.js").Options} [options]
    */
   constructor(urls, options) {
-    const { holder, leaseMs = 15_000, takeoverMs = 60_000, keepWaiting, maxTakeovers = 5, tenant, ...connection } = checkOptions("runlog", options);
+    const { holder, leaseMs = 15_000, takeoverMs = 60_000, keepWaiting, maxTakeovers = 5, tenant, globalHooks, ...connection } = checkOptions("runlog", options);
     if (!(maxTakeovers >= 0)) throw new TypeError("runlog: maxTakeovers must be a number that is 0 or more");
     this.#maxTakeovers = maxTakeovers;
     this.#leaseMs = leaseMs;
     this.#takeoverMs = takeoverMs;
     this.#keepWaiting = flagOf("keepWaiting", keepWaiting);
-    this.#settings = { holder, leaseMs, takeoverMs, maxTakeovers, tenant };
+    this.#settings = { holder, leaseMs, takeoverMs, maxTakeovers, tenant, globalHooks: flagOf("globalHooks", globalHooks ?? true) ?? false };
     const parent = urls instanceof Runlog ? urls.#client : undefined;
     this.#isInvocation = parent !== undefined;
     /** The parts that the other modules of this package use. */
@@ -137,7 +137,7 @@ export class Runlog {
     const { runId, threadId, retryOf } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId, retryOf: hold.retryOf });
     const maxTakeovers = hold.served ? Infinity : this.#maxTakeovers;
     const maxCutOffs = this.#isInvocation ? this.#maxTakeovers : Infinity;
-    const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, maxCutOffs, draining: this.#draining.signal, level: this._level, tenant: this._tenant });
+    const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, maxCutOffs, globalHooks: this.#settings.globalHooks, draining: this.#draining.signal, level: this._level, tenant: this._tenant });
     const history = () => steps.keep(async () => {
       const { messages, interrupts } = await readQuestion(this._nodes, hold, options.input);
       return this._tenant.received({ messages: await steps.completed(messages), interrupts });

@@ -1,18 +1,19 @@
 import type { RecordContext, Step, StepOptions, Stored } from "./index.js";
 
 /**
- * A `fetch` that makes each request to a model a step of the current run. It knows Chat Completions, Responses, Anthropic Messages
- * and Gemini, with and without a stream. Other requests, and requests outside a run, pass through.
+ * Returns a `fetch` that makes each request to a model a step of this run, wherever it is called. Inside a step or a tool, give that
+ * step. It knows Chat Completions, Responses, Anthropic Messages and Gemini, with and without a stream. Other requests pass through.
  *
  * Readers of the run get text and reasoning live. The library gets the answer when it is stored, and the same one on each host.
  * The step tries again after a 408, 409, 429 or 5xx and after an answer that breaks off. No key and no request is stored.
  * If a provider repeats the id of a call in a conversation, the library gets a new one, which later histories have, too.
  *
  * @example
- * new OpenAI({ fetch: durableFetch });
- * new Anthropic({ fetch: durableFetch });
- * new GoogleGenAI({ httpOptions: { fetch: durableFetch } });
+ * const openai = shared.withOptions({ fetch: fetchFor(run) });
  */
+export declare function fetchFor(owner: RecordContext | ToolStep, options?: DurableFetchOptions): typeof durableFetch;
+
+/** Prefer `fetchFor`. This `fetch` takes its run from the async context, which behind a shared queue can be that of another user. */
 export declare function durableFetch(input: string | URL | Request, init?: RequestInit): Promise<Response>;
 
 export interface DurableFetchOptions {
@@ -32,16 +33,14 @@ export interface DurableFetchOptions {
 export declare function createDurableFetch(options?: DurableFetchOptions): typeof durableFetch;
 
 /**
- * Returns a function that works in the present run and step, wherever it is called. Call it inside the agent, for each job of a queue
- * that runs share. If the queue is inside a library, bind the `durableFetch` and the tools that you give to that library. Do not use
- * these in another step. If the agent or the step ends while a step of the job waits, that step throws `run_ended`.
- *
- * The jobs of p-queue 6, and so those of LangChain's `maxConcurrency`, need no binding in Node.js: this module extends the queue's `add`.
- * The queue must not be part of a bundle. If you use p-queue yourself, import it before the agent begins.
+ * Returns a function that works in this run or step, wherever it is called. Use it for durable tools, and for the jobs of a queue that
+ * call steps. If the owner ends while a step of the job waits, that step throws `run_ended`.
  *
  * @example
- * await queue.add(bindToRun(() => openai.responses.create({ model, input })));
+ * await bindToRun(charge, run)(args, { toolCallId });
  */
+export declare function bindToRun<Job extends (...args: any[]) => any>(job: Job, owner: RecordContext | ToolStep): Job;
+/** The same for the run and the step of the present async context. */
 export declare function bindToRun<Job extends (...args: any[]) => any>(job: Job): Job;
 
 /** What the function of a durable tool gets. Outside a run, it has only a random `key`, `attempt` and `signal`. */

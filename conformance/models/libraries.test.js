@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { mock, play, said } from "./stage.js";
-import { createDurableFetch, durableFetch, durableTool, historyFor } from "@runlog/client/models";
+import { bindToRun, createDurableFetch, durableFetch, durableTool, fetchFor, historyFor } from "@runlog/client/models";
 import { crashTest } from "@runlog/client/testing";
 import { apiKey, clients, historyForms, libraries } from "./libraries.js";
 
@@ -46,6 +46,15 @@ for (const [name, create] of Object.entries(libraries)) {
       assert.equal(prompts[4].match(/(Question|Paid|Answer)-\d|PNG1|PDF1/g).join(" "), "Question-0 PNG1 PDF1 Paid-5 Answer-2 Question-1 Paid-5 Answer-4 Question-2");
       if (/anthropic|google|Agents/.test(name)) assert.deepEqual(prompts[2].match(/Thought-\d/g), ["Thought-1", "Thought-2"]); // the others drop it
       if (before.length > 0) assert.deepEqual(requests[2].body.input.slice(0, 5), requests[1].body.input);
+    });
+
+    it("survives each crash if it names its run", async () => {
+      const { url } = mock.script({ turns });
+      const { points } = await crashTest((effect) => async (run) => {
+        const charge = durableTool("charge", ({ euros }, { key }) => (effect(`charge ${euros}`, key), `${euros} euros`));
+        return (await create({ url, fetch: fetchFor(run), stream: true, charge: bindToRun(charge, run) }))(system, question);
+      }, { timeoutMs: 150_000 });
+      assert.ok(points >= 14, `${points} points`);
     });
 
     it("survives each crash", async () => {

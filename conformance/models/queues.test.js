@@ -6,9 +6,13 @@ import process from "node:process";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { cluster, mock, play, recordsOf, said } from "./stage.js";
 import { ChatOpenAI } from "@langchain/openai";
-import { bindToRun, durableFetch, durableTool } from "@runlog/client/models";
+import { bindToRun, durableFetch, durableTool, fetchFor } from "@runlog/client/models";
+import { crashTest } from "@runlog/client/testing";
+import { until } from "../../js/tests/stage.js";
 import { apiKey, clients } from "./libraries.js";
 
 const echo = { turns: [{ text: "For {question}" }] }, users = ["Ann", "Bob", "Cem"];
@@ -31,11 +35,11 @@ function barrier(count) {
 }
 
 /** together serves some users at the same time, and returns the result and the conversation of each. */
-function together(names, answer, laterMessagesOf = () => []) {
+function together(names, answer) {
   const { log } = cluster, agent = crypto.randomUUID(), begun = barrier(names.length), ended = barrier(names.length);
   void log.serve(async (run) => (await begun(), answer(run.messages[0].content, run).catch(({ message }) => message).finally(ended)), { agent, concurrency: names.length, result: true });
   return Promise.all(names.map(async (content) => {
-    const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content }, ...laterMessagesOf(content)] }, { agent, threadId: agent + content });
+    const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content }] }, { agent, threadId: agent + content });
     return [await log.result(runId), ...said(await log.history(agent + content)).slice(1)];
   }));
 }
@@ -84,7 +88,7 @@ it("a bound job, fetch or tool stays in its run", async () => {
   assert.deepEqual(await together(users, (user) => add(bindToRun(() => say(model, `dear ${user}`)))), ownAnswers);
   const caller = mock.script({ turns: [{ calls: [{ name: "greet", args: {} }] }] });
   const results = await together(users, (user) => {
-    const fetch = bindToRun(durableFetch), greet = bindToRun(durableTool("greet", () => user));
+    const [fetch, greet] = [durableFetch, durableTool("greet", () => user)].map(bindToRun);
     return add(async () => (await say(caller, "Go.", fetch), greet({})));
   });
   assert.deepEqual(results, users.map((user) => [user, "call: greet{}", `tool: ${user}`]));
@@ -92,48 +96,43 @@ it("a bound job, fetch or tool stays in its run", async () => {
   assert.throws(() => bindToRun(Promise.resolve()), /a function/);
 });
 
-it("a job that is not bound is refused if it has the question of a run that waits", async () => {
-  const model = mock.script(echo), add = newQueue(), results = await together(["Ann", "Bob"], (user) => add(() => say(model, user)));
-  assert.match(results.sort().join("\n"), /^400 runlog: a queue that runs share.*bindToRun\nFor (\w+),assistant: For \1$/);
-  assert.equal(model.requests.length, 1);
-});
-
-it("a job that is not bound is refused if it has an equal question, but the conversation of a run that waits", async () => {
-  const model = mock.script(), add = newQueue(), { completions } = (await clients.openai({ url: model.url, fetch: durableFetch })).chat;
-  const agreeing = (user) => [{ id: "a", role: "assistant", content: `Shall I read the "diary" of ${user}?\n` }, { id: "y", role: "user", content: "Yes" }];
-  const results = await together(["Ann", "Bob"], (_, { messages }) => add(async () => (await completions.create({ model: "m", messages })).id), agreeing);
-  assert.match(results.map(([result]) => result).sort().join("\n"), /^400 runlog: a queue that runs share.*\nchatcmpl-1$/);
-  assert.equal(model.requests.length, 1);
-});
-
-it("instructions may quote the last answer of another run with an equal question", async () => {
-  const { completions } = (await clients.openai({ url: mock.script().url, fetch: durableFetch })).chat, greeting = "Welcome to the pizza shop!";
-  const ask = async () => (await completions.create({ model: "m", messages: [{ role: "system", content: `Begin with: ${greeting}` }, { role: "user", content: "Yes" }] })).id;
-  const agreeing = (user) => [{ id: "a", role: "assistant", content: user === "Bob" ? greeting : "Pizza?" }, { id: "y", role: "user", content: "Yes" }];
-  const [[result]] = await together(["Ann", "Bob"], async (user) => (user === "Ann" ? ask().then(ask) : "idle"), agreeing);
-  assert.equal(result, "chatcmpl-2");
-});
-
-it("a prompt may equal the question of another run if it is bound, or if that run asks by itself", async () => {
-  const model = mock.script(echo), sent = Promise.withResolvers();
-  const [[result]] = await together(["Ann", "Continue"], async (user) => {
-    if (user !== "Ann") return sent.promise.then(() => say(model, user));
-    await say(model, user);
-    await say(model, "Continue", bindToRun(durableFetch));
-    return say(model, "Continue", (...request) => (sent.resolve(), durableFetch(...request)));
-  });
+it("a prompt may have the question of another run", async () => {
+  const model = mock.script(echo), [[result]] = await together(["Ann", "Continue"], async (user) => (user === "Ann" ? say(model, user).then(() => say(model, "Continue")) : "idle"));
   assert.equal(result, "For Continue");
 });
 
-it("a run may go on with a prompt that equals the question of another run", async () => {
-  const model = mock.script(echo), asked = barrier(2), { completions } = (await clients.openai({ url: model.url, fetch: durableFetch })).chat;
-  const [[result]] = await together(["Ann", "Continue"], async (user) => {
-    await say(model, user).then(asked);
-    if (user !== "Ann") return "idle";
-    await say(model, "Continue");
-    return (await completions.create({ model: "m", messages: [{ role: "user", content: "Continue" }, { role: "tool", tool_call_id: "c", content: "paid" }] })).id;
-  });
-  assert.equal(result, "chatcmpl-4");
+it("fetchFor and bindToRun name their run also inside the job of another run", async () => {
+  const caller = mock.script({ turns: [{ calls: [{ name: "greet", args: {} }] }] }), add = newQueue();
+  const results = await together(users, (user, run) => add(async () => (await say(caller, "Go.", fetchFor(run)), bindToRun(durableTool("greet", () => user), run)({}))));
+  assert.deepEqual(results, users.map((user) => [user, "call: greet{}", `tool: ${user}`]));
+  for (const owner of [undefined, null, {}, "run-1"]) assert.throws(() => fetchFor(owner), /must be the run that the agent gets, or the step/);
+});
+
+it("a step names its run, also if the async context has come through another run", async () => {
+  const model = mock.script(echo);
+  const ann = await play((outer) => play(() => outer.step("own", () => say(model, "Ann"))).then(said));
+  assert.deepEqual([said(ann), ann.result], [["assistant: For Ann"], []]);
+});
+
+it("the step of a tool outside runs gives a fetch that passes through", async () => {
+  const model = mock.script(echo);
+  assert.equal(await durableTool("ask", (_, step) => say(model, "nobody", fetchFor(step)))({}), "For nobody");
+});
+
+it("crashTest finds a step that uses the fetch of its run", async () => {
+  const model = mock.script(echo);
+  await crashTest(() => (run) => run.step("inner", (step) => say(model, "Ann", fetchFor(step))));
+  await assert.rejects(crashTest(() => (run) => run.step("inner", () => say(model, "Ann", fetchFor(run)))), /fetchFor\(step\)/);
+});
+
+it("a request or a tool is rejected after its run has left the memory", async () => {
+  const model = mock.script(echo), pay = durableTool("pay", assert.fail);
+  const { result: { fetch, tool, held } } = await play((run) => ({ fetch: fetchFor(run), tool: bindToRun(pay, run), held: new WeakRef(run.signal) }));
+  setFlagsFromString("--expose-gc");
+  await until("the run is collected", () => (runInNewContext("gc")(), !held.deref()));
+  await assert.rejects(say(model, "Bob", fetch), /400 runlog: .*has ended/);
+  await assert.rejects(tool({}), { code: "run_ended" });
+  assert.equal(model.requests.length, 0);
 });
 
 it("each request in the context of an ended run is refused, with the reason", { timeout: 30_000 }, async () => {
@@ -177,5 +176,6 @@ it("a queue that an agent imports causes a warning, and is followed after the fi
 
 it("LangChain's queue keeps its first jobs in their runs if an agent imports LangChain", async () => {
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [`${import.meta.dirname}/late-import.js`, cluster.url, mock.script(echo).url, ...users]);
-  assert.deepEqual([JSON.parse(stdout), stderr], [users.map((user) => [`For dear ${user}`]), ""]);
+  assert.deepEqual(JSON.parse(stdout), users.map((user) => [`For dear ${user}`]));
+  assert.match(stderr, /^runlog: several runs are open.*\n$/);
 });

@@ -24,6 +24,7 @@ export const features = [
     tenant: { go: instead("steps.Host.Prefix event.RunFilter.Prefix", "no library chooses its ids, so the program begins them with the tenant") },
     fetch: { python: instead("Client.__init__.headers Client.__init__.access", "HTTPS_PROXY, NO_PROXY and SSL_CERT_FILE set its connections up"), go: "HTTPClient" },
     headers: { go: "HTTPClient" },
+    globalHooks: { python: instead("", "the unhandled error of a task ends no process"), go: instead("", "the package installs no hooks") },
     onRetry: { python: instead("", "a handler of the logger `runlog` gets a request that has failed at all nodes and is repeated"), go: "Logger" },
   }],
   ["defineAgent", "TypedAgent", "steps.TypedAgent"],
@@ -96,6 +97,7 @@ export const features = [
   ["step.emit", "Step.emit", "steps.Step.Emit"],
   ["step.usage", "Step.usage", "steps.Step.Usage steps.Usage", Object.fromEntries(optionNames.usage.map((name) => [name, { python: "tokens" }]))],
 
+  ["fetchFor", "transport_for", asksInSteps, { fetch: { python: "transport" } }],
   ["durableFetch", "DurableTransport", asksInSteps],
   ["createDurableFetch", "DurableTransport.__init__", asksInSteps, { fetch: { python: "transport" } }],
   ["durableTool", "durable_tool", "steps.Tool"],

@@ -4,8 +4,9 @@ import { warnOfValues } from "./option-values.js";
 import { warnOnce } from "./warnings.js";
 
 const filter = /** @type {const} */ (["prefix", "agent", "metadata", "since", "until", "signal"]);
-const client = /** @type {const} */ (["holder", "leaseMs", "takeoverMs", "keepWaiting", "maxTakeovers", "fetch", "headers", "access", "tenant", "onRetry"]);
+const client = /** @type {const} */ (["holder", "leaseMs", "takeoverMs", "keepWaiting", "maxTakeovers", "fetch", "headers", "access", "tenant", "onRetry", "globalHooks"]);
 const step = /** @type {const} */ (["repeat", "retry", "timeoutMs"]);
+const modelCall = /** @type {const} */ (["fetch", "retry", "timeoutMs", "silent", "storeInstructions"]);
 const invoke = /** @type {const} */ (["noRepeat", "toolTimeoutMs", "allowUntrustedInstructions", "approvalsNeed", "storeInstructions"]);
 
 /** The options of each function. A test compares them with the declarations. */
@@ -41,7 +42,7 @@ export const optionNames = /** @type {const} */ ({
 
   step,
   tool: step,
-  inbox: ["waitMs"],
+  inbox: ["waitMs", "signal"],
   call: ["agent", "limit", "timeoutMs", "metadata"],
   defer: ["agent", "limit", "on"],
   interrupt: ["reason", "message", "toolCallId", "expiresAt", "needs"],
@@ -59,7 +60,8 @@ export const optionNames = /** @type {const} */ ({
   tailChunks: ["signal"],
   runlogPersistence: [...client, "prefix"],
   durability: ["attach", "offset"],
-  createDurableFetch: ["fetch", "retry", "timeoutMs", "silent", "storeInstructions"],
+  fetchFor: modelCall,
+  createDurableFetch: modelCall,
   historyFor: ["maxChars", "thinking", "model"],
 });
 

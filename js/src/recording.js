@@ -45,7 +45,7 @@ export async function recordRun(nodes, hold, steps, agent, options) {
     return leave(nodes, hold, error);
   }
   steps.forbid();
-  settled.then(() => (steps.returnsEvents = true), () => {});
+  settled.then(() => (steps.remains.returnsEvents = true), () => {});
   return recordSource(nodes, hold, () => called, options);
 }
 

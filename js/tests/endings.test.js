@@ -1,8 +1,10 @@
 // What timeouts, errors and releases mean in JavaScript. conformance/steps has the rules that hold in all languages.
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { after, before, describe, it } from "node:test";
+import { promisify } from "node:util";
 import { setImmediate as later } from "node:timers/promises";
 import { StepFailed, runlog } from "../index.js";
 import { killHosts, recordsOf, startHost } from "./hosts.js";
@@ -246,8 +248,8 @@ describe("an agent", { concurrency: true }, () => {
         "calls a step after its end": ["completed", null],
         "awaits waits late": ["released", null],
         "awaits failures late": ["completed", ["rejected", "rejected"]],
-        "crashes in a step": ["completed", "RangeError"],
-        "crashes outside steps": ["failed", "from a callback"],
+        "crashes in a step": ["completed", "callback_failed"],
+        "crashes outside steps": ["failed", "A callback has thrown an exception. The console of the host shows it."],
       };
       for (const [n, [name, outcome]] of Object.entries(expected).entries()) {
         await log.ask({ name }, { threadId: `${prefix}${n}` });
@@ -257,6 +259,26 @@ describe("an agent", { concurrency: true }, () => {
       assert.deepEqual(await once(host.child, "exit"), [1, null]);
     });
   }
+
+  it("hides only runlog's own errors from the listener of the program", async () => {
+    const prefix = crypto.randomUUID(), host = startHost(new URL("careless-host.js", import.meta.url), { urls: cluster.urls, record: {}, prefix });
+    host.child.send("listen");
+    await host.reached("listens");
+    await log.ask({ name: "rejects after its release" }, { threadId: prefix });
+    assert.deepEqual([await host.reached("heard"), await host.reached(prefix)], ["Error: from a cleanup", ["released", null]]);
+    assert.deepEqual(host.points(), ["listens", "heard", prefix]);
+  });
+
+  it("ends its process without the global hooks", async () => {
+    const prefix = crypto.randomUUID(), host = startHost(new URL("careless-host.js", import.meta.url), { urls: cluster.urls, record: {}, prefix, client: { globalHooks: false } });
+    const exit = once(host.child, "exit"), { runId } = await log.ask({ name: "crashes in a step" }, { threadId: prefix });
+    assert.deepEqual([await exit, host.points(), (await log.run(runId))?.epoch], [[1, null], [], 1]);
+  });
+});
+
+it("a host that has finished 1,000 runs with every kind of ending holds none of them", async () => {
+  const { stdout } = await promisify(execFile)(process.execPath, [`${import.meta.dirname}/forgetful-host.js`, crypto.randomUUID(), ...cluster.urls]);
+  assert.deepEqual(JSON.parse(stdout), { runs: 1000, unexpected: [], held: [] });
 });
 
 it("a timeout cuts off the steps that a failed attempt has left behind", async () => {

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { runlog } from "../index.js";
 
-/** What `startHost` was given. @type {{ urls: string[], client?: object, stopAt?: string[], record: object } & Record<string, any>} */
+/** What `startHost` was given. @type {{ urls: string[], client?: import("../index.js").Options, stopAt?: string[], record: object } & Record<string, any>} */
 export const options = JSON.parse(process.argv[2]);
 
 /**

@@ -1,5 +1,6 @@
 // Why a request to a model has failed, whether another attempt can help, and what the library gets after the last one.
 import { RunlogError } from "../error.js";
+import { endedText } from "./binding.js";
 import { objectsIn, parsed } from "./format.js";
 import { gemini } from "./gemini.js";
 import { dataEvent, namedEvent } from "./sse.js";
@@ -118,9 +119,7 @@ export const mistake = (text) => refusalFor({ status: 400, message: JSON.stringi
  * minutes, and other runs would wait for its place.
  * @param {import("../steps/scope.js").Scope} scope
  */
-export const tooLate = (scope) => scope.refusals.refuse(undefined, true).catch(() => mistake(`this request is in the context of a run or a step that has ended on this host. ${bindAdvice}`));
-
-export const bindAdvice = "If runs share a queue, wrap each job in bindToRun";
+export const tooLate = (scope) => scope.refusals.refuse(undefined, true).catch(() => mistake(endedText));
 
 /**
  * failRun ends the agent with an error, and returns that. A library would catch an exception.

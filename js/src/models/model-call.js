@@ -2,7 +2,7 @@ import { markOf } from "../attachments.js";
 import { pause } from "../pause.js";
 import { shared, sharedController } from "../signals.js";
 import { StepFailed, textOf } from "../steps/errors.js";
-import { isJob } from "../steps/scope.js";
+import { isJob } from "../steps/current.js";
 import { withTexts } from "../steps/shared-texts.js";
 import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from "./answer.js";
 import { anthropic } from "./anthropic.js";

@@ -1,17 +1,7 @@
-// A queue begins its next job in the context of the job that has just ended, or in that of its worker. If runs share the queue, an answer
-// would go into the conversation of another user. Only the code that adds a job knows its run, so the job must take the run along.
-import { wrong } from "../options.js";
+// Keeps the jobs of p-queue 6 in their runs, for the programs that do not name their run. Do not extend it to other queues.
 import { workingAgents } from "../steps/agents.js";
-import { callerOf, withCurrentScopes } from "../steps/scope.js";
+import { currentMarks, fixedTo, isBound } from "../steps/current.js";
 import { warnOnce } from "../warnings.js";
-
-/** @type {typeof import("../../models.js").bindToRun} */
-export function bindToRun(fn) {
-  if (typeof fn !== "function") throw wrong("the argument of bindToRun", "a function", fn);
-  if (/Generator/.test(fn.constructor.name)) throw new TypeError("runlog: bindToRun cannot bind a generator. Bind the function that reads it");
-  if (!callerOf()) throw new TypeError("runlog: call bindToRun inside the agent, where it adds the job to the queue");
-  return withCurrentScopes(fn, true);
-}
 
 /** @type {WeakSet<object>} */
 const extended = new WeakSet();
@@ -30,8 +20,8 @@ function loadLangChainsQueue({ createRequire }) {
 }
 
 /**
- * followQueues makes the jobs of p-queue 6 keep their run. LangChain.js has that queue inside each model, where a program cannot bind
- * the jobs. The cache of `require` has each copy, also after an `import`, but not the one in a bundle.
+ * followQueues makes the jobs of p-queue 6 keep their run. LangChain.js has that queue inside each model.
+ * The cache of `require` has each copy, also after an `import`, but not the one in a bundle.
  */
 export function followQueues() {
   const loader = process?.getBuiltinModule?.("node:module"), modules = loader?._cache ?? {};
@@ -42,7 +32,7 @@ export function followQueues() {
     extended.add(queue);
     if (workingAgents.size > 0) warnOnce("p-queue was imported while an agent worked, so its first jobs can be in another run. If runs share a queue, such as LangChain's maxConcurrency, import it before the agents begin");
     Reflect.set(queue, "add", /** @this {unknown} */ function (/** @type {() => unknown} */ job, /** @type {unknown[]} */ ...options) {
-      return add.call(this, withCurrentScopes(job), ...options);
+      return add.call(this, fixedTo({ marks: currentMarks(), job: isBound() ? "bound" : "queued" }, job), ...options);
     });
   }
 }

@@ -7,16 +7,16 @@ import { pause } from "../pause.js";
 import { stepOptionsOf, workOf } from "../steps/arguments.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { interruptedResult } from "../steps/events.js";
-import { callerOf } from "../steps/scope.js";
+import { markMember } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
+import { callerOf, endedText, warnIfUnbound } from "./binding.js";
 import { earlierCallsOf, unansweredQuestionAbout } from "./earlier-calls.js";
 import { failRun } from "./failure.js";
 import { canonical, parsed } from "./format.js";
-import { warnOutsideRuns } from "./owner.js";
 
 /**
  * @typedef {import("../steps/scope.js").Scope} Scope
- * @typedef {NonNullable<ReturnType<typeof callerOf>>} Caller
+ * @typedef {import("./binding.js").Caller} Caller
  * @typedef {import("./earlier-calls.js").EarlierCall} EarlierCall
  * @typedef {Object} Expected a call whose tool has not begun
  * @property {string} id in the conversation
@@ -93,8 +93,9 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
   durableNames.add(name);
   return async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {
     const caller = callerOf(), work = (/** @type {unknown} */ step) => fn(args, step, ...context);
-    if (!caller) warnOutsideRuns("a durable tool");
-    if (!caller) return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal });
+    if (caller === "ended") throw new RunlogError("run_ended", endedText);
+    warnIfUnbound(caller);
+    if (!caller) return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal, [markMember]: null });
     const runner = caller.scope.forUsers(), id = context.map(idIn).find((found) => typeof found === "string");
     const isOwn = id === undefined || caller.steps.hasCall(id) || callsOf(caller.scope).expected.some(({ sentId }) => sentId === id);
     const call = (isOwn ? undefined : await takeEarlierById(caller, id, await ownStepOf(name, args))) ?? takeCall(caller, name, args, id) ?? (await takeEarlierByArguments(caller, name, args));

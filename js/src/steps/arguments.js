@@ -2,6 +2,7 @@
 import { agentOf, isDeclared } from "../agents.js";
 import { checkOptions, listOf, refuseUnknown, warnOfOptions, warnOfUnknown } from "../option-names.js";
 import { checkCount, checkDuration, checkName, limitOf, timeoutOf, wrong } from "../options.js";
+import { shared } from "../signals.js";
 import { plainJson } from "./values.js";
 
 /**
@@ -71,10 +72,12 @@ export function sleepOf(time, clock, extra) {
  * @returns {Awaited}
  */
 export function inboxOf(options, clock) {
-  const waitMs = optionsOf("inbox", "the second argument of inbox", options ?? {}).waitMs ?? 0;
-  if (waitMs === Infinity) return { inbox: true, until: waitMs };
+  const given = optionsOf("inbox", "the second argument of inbox", options ?? {});
+  if (given.signal && typeof given.signal.addEventListener !== "function") throw wrong("signal", "an AbortSignal", given.signal);
+  const signal = shared(given.signal || undefined), waitMs = given.waitMs ?? (signal ? Infinity : 0);
+  if (waitMs === Infinity) return { inbox: true, signal, until: waitMs };
   const ms = timeLeftOf("waitMs", waitMs);
-  return ms === 0 ? { inbox: true } : { inbox: true, until: clock.after(ms) };
+  return { inbox: true, signal, until: ms === 0 ? undefined : clock.after(ms) };
 }
 
 /**

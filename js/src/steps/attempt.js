@@ -3,6 +3,7 @@ import { write } from "../written.js";
 import { usageOf } from "./arguments.js";
 import { sums } from "./ending.js";
 import { callEvents, isStepRecord, stepRecord, withdrawal } from "./events.js";
+import { markMember } from "./scope.js";
 import { needsSharing, withReferences } from "./shared-texts.js";
 import { toldIn } from "./told.js";
 
@@ -45,9 +46,9 @@ export class Attempt {
     this.#outbox = outbox;
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
     this.id = id;
-    /** What the function of a user gets. @type {import("../../index.js").Step} */
+    /** What the function of a user gets. @type {import("../../index.js").Step & Record<symbol, unknown>} */
     this.step = {
-      key, attempt, signal,
+      key, attempt, signal, [markMember]: scope.mark,
       text: (delta) => void (delta !== "" && this.say("TEXT", id, delta)),
       reasoning: (delta) => void (delta !== "" && this.say("REASONING", `${id}-reasoning`, delta)),
       toolCall: (toolCallId, toolCallName, args) => this.emit(...callEvents({ parentMessageId: id, toolCallId, toolCallName, args })),

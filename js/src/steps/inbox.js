@@ -1,12 +1,13 @@
 import { hasCode } from "../error.js";
 import { turn } from "../pause.js";
+import { warnOnce } from "../warnings.js";
 import { write } from "../written.js";
 import { Abandoned } from "./errors.js";
 import { stepRecord } from "./events.js";
 
 /** @typedef {import("./performer.js").Task} Task */
 
-/** Unheard says that an inbox has lost a race. */
+/** Unheard says that nobody listens to an inbox any more. */
 class Unheard extends Error {}
 
 /** Inbox takes the messages of the runs that are queued behind a run, for one step after another. */
@@ -51,6 +52,7 @@ export class Inbox {
         });
         return inputs;
       } catch (error) {
+        task.isDecided = false;
         if (error instanceof Unheard) return undefined;
         // One of the runs may have been cancelled since the answer.
         if (!hasCode(error, "invalid_event") || refused === events.join()) throw error;
@@ -71,5 +73,35 @@ async function checkWanted(task) {
   await turn();
   task.scope.throwIfStopped();
   if (task.scope.abandons(task)) throw new Abandoned();
-  if (!task.audience?.wants()) throw new Unheard();
+  task.isDecided = task.audience?.wants() ?? !task.awaited?.signal?.aborted;
+  if (task.isDecided) return;
+  if (task.audience) warnOnce(`the inbox ${task.name} holds a message back, because it seems to have lost a race. Give it a signal, which says how long it listens.`, "a lost inbox");
+  throw new Unheard();
+}
+
+/**
+ * untilAborted rejects when the signal of an inbox aborts, unless the inbox has a result. It does not wait for the log, so the agent
+ * goes on at the same place on each host.
+ * @param {Task} task
+ * @param {AbortSignal} signal
+ * @param {Promise<unknown>} outcome
+ * @param {import("./waits.js").Waits} waits
+ */
+export function untilAborted(task, signal, outcome, waits) {
+  const { scope, name } = task, ready = scope.ready();
+  return new Promise((resolve, reject) => {
+    const abort = () => void ready.then(() => {
+      waits.wake(task);
+      if (!task.isDecided && !scope.past.recordOf(name)) reject(signal.reason);
+    }, reject);
+    if (signal.aborted) abort();
+    signal.addEventListener("abort", abort);
+    void outcome.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}
+
+/** abortedEarlier ends an inbox that an earlier host has aborted, if this host does not do that during its replay. @param {Task} task */
+export async function abortedEarlier({ scope }) {
+  await scope.order.replayed().then(turn);
+  throw new DOMException("The inbox was aborted on an earlier host.", "AbortError");
 }

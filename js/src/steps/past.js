@@ -38,7 +38,7 @@ import { typesKey } from "./values.js";
 export class Past {
   /** @type {Map<string, Known>} */
   #steps = new Map();
-  /** The steps that an agent in Python has cancelled. @type {Set<string>} */
+  /** The steps that the agent has cancelled. @type {Set<string>} */
   #cancelled = new Set();
   /** The records, by the prefix of their scope. @type {Map<string, import("./order.js").Stored[]>} */
   #scopes = new Map();

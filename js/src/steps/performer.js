@@ -21,7 +21,8 @@ import { outcomeOf, storeCopy, storeInterruption } from "./record.js";
  * @property {string} [callId] of a tool
  * @property {(value: any) => import("./ending.js").Usage[]} [usageOf] finds the tokens in a result that an older version has stored
  * @property {import("./context.js").Watch} [watch]
- * @property {import("./races.js").Audience} [audience] of an inbox
+ * @property {import("./races.js").Audience} [audience] of an inbox without a signal
+ * @property {boolean} [isDecided] the result of an inbox is on its way to the log
  * @typedef {import("./record.js").Subject & Call} Task
  */
 

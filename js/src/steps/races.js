@@ -1,5 +1,5 @@
-// Whether anybody still waits for an inbox. One that has lost a race must take no message, because the agent would never hear it.
-// JavaScript does not tell the losers of a race. So the promises of steps note who waits for them.
+// Whether anybody still waits for an inbox without a signal. JavaScript does not tell the losers of a race, so the promises of steps
+// note who waits for them. This is partly a guess. It stays for the programs that rely on it: do not extend it.
 
 /**
  * @typedef {import("./performer.js").Task} Task
@@ -44,13 +44,14 @@ export class Races {
   watch(task, promise) {
     const { round } = this;
     for (const audience of this.#audiences) audience.called(task);
-    const own = task.awaited?.inbox ? (task.audience = new Audience(this, promise)) : undefined;
+    const own = task.awaited?.inbox && !task.awaited.signal ? (task.audience = new Audience(this, promise)) : undefined;
     if (own) this.#audiences.add(own);
     else followed(promise, task);
     return () => {
-      this.round++;
+      const isAborted = task.awaited?.signal?.aborted; // such an inbox has won no race, and the agent has gone on before its end
+      if (!isAborted) this.round++;
       if (own) this.#audiences.delete(own.close());
-      for (const audience of this.#audiences) audience.ended(task, round);
+      for (const audience of this.#audiences) audience.ended(task, isAborted ? undefined : round);
     };
   }
 }
@@ -120,7 +121,7 @@ export class Audience {
 
   /**
    * @param {Task} task
-   * @param {number} round of its call
+   * @param {number} [round] of its call
    */
   ended(task, round) {
     if (round === this.#round && isRival(task)) this.#guess ??= { waits: new Set([stemOf(task)]), later: new Set() };

@@ -1,6 +1,7 @@
 import { turn } from "../pause.js";
 import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./arguments.js";
 import { Count } from "./count.js";
+import { enter } from "./current.js";
 import { StepInterrupted } from "./errors.js";
 import { Races } from "./races.js";
 import { Refusals } from "./refusals.js";
@@ -9,11 +10,12 @@ import { Refusals } from "./refusals.js";
  * @typedef {import("./steps.js").Steps} Steps
  * @typedef {import("./attempt.js").Attempt} Attempt
  * @typedef {import("./ending.js").Note} Note
- * @typedef {Map<Steps, Scope>} Current the step that runs, for each run
  */
 
 /** The member of an agent's context that has its steps. */
 export const stepsMember = Symbol.for("@runlog/client/1/steps");
+/** The member of an agent's context, and of a step, that has the mark of its scope. */
+export const markMember = Symbol.for("@runlog/client/1/mark");
 
 /**
  * scopeOf returns the scope of the caller: the step that it runs in, or the run. From then on the agent uses steps.
@@ -23,79 +25,6 @@ export const stepsMember = Symbol.for("@runlog/client/1/steps");
 export function scopeOf(run) {
   if (!run?.[stepsMember]) throw new TypeError("the first argument must be the context that `record` or `serve` gives to the agent");
   return run[stepsMember].scope();
-}
-
-const runtime = /** @type {any} */ (globalThis);
-const AsyncLocalStorage = runtime.AsyncLocalStorage ?? runtime.process?.getBuiltinModule?.("node:async_hooks")?.AsyncLocalStorage;
-
-/** Whether the runtime knows the current step also after an `await`. Browsers do not. */
-export const followsAwait = AsyncLocalStorage !== undefined;
-
-/** @type {{ getStore(): Current | undefined, run<T>(store: Current, work: () => T): T, disable?(): void }} */
-const storage = followsAwait ? new AsyncLocalStorage() : synchronousStorage();
-
-function synchronousStorage() {
-  /** @type {Current | undefined} */
-  let current;
-  return {
-    getStore: () => current,
-    run(/** @type {Current} */ store, /** @type {() => any} */ work) {
-      const before = current;
-      current = store;
-      try {
-        return work();
-      } finally {
-        current = before;
-      }
-    },
-  };
-}
-
-/** The agents that use steps, or still may. */
-let agents = 0;
-
-/**
- * followAgent counts an agent, and returns the function that says that it uses no steps. Knowing the current scope makes each
- * promise of the process slower, so a process whose agents only return events does without it.
- */
-export function followAgent() {
-  agents++;
-  return () => void (--agents === 0 && storage.disable?.());
-}
-
-/** @param {Steps} steps */
-export const currentScope = (steps) => storage.getStore()?.get(steps);
-
-/** innermostScope returns the step or the agent from which the running code stems, in any run that uses steps. */
-export const innermostScope = () => [...(storage.getStore() ?? [])].findLast(([steps]) => steps.used)?.[1];
-
-/** The contexts of the jobs of queues, and whether the program has bound them. @type {WeakMap<Current, boolean>} */
-const jobs = new WeakMap();
-
-/** Whether the running code has a place in a queue. Other runs wait for that, so its calls must return. */
-export const isJob = () => jobs.has(storage.getStore() ?? new Map());
-
-/** Whether the program has said to which run the running code belongs. */
-export const isBound = () => jobs.get(storage.getStore() ?? new Map()) === true;
-
-/**
- * withCurrentScopes returns a function that runs in the present scopes, or outside all, wherever it is called.
- * @template {(...args: any[]) => any} F
- * @param {F} fn
- * @param {boolean} [binds] whether the program asks for that
- */
-export function withCurrentScopes(fn, binds = isBound()) {
-  const current = new Map(storage.getStore());
-  jobs.set(current, binds);
-  return /** @type {F} */ (/** @this {unknown} */ function (...args) {
-    return storage.run(current, () => fn.apply(this, args));
-  });
-}
-
-/** callerOf returns the run and the scope from which the running code stems, unless its agent returns events. */
-export function callerOf() {
-  const [steps, scope] = [...(storage.getStore() ?? [])].at(-1) ?? [];
-  return steps && scope && !steps.returnsEvents ? { steps, scope } : undefined;
 }
 
 /**
@@ -140,7 +69,7 @@ export class Scope {
   replaying = new Count();
   races = new Races();
   refusals = new Refusals();
-  /** Ends the code of this scope with an exception that one of its callbacks has thrown. @type {(error: unknown) => void} */
+  /** Ends the code of this scope with an error, from outside that code. @type {(error: unknown) => void} */
   crash = () => {};
 
   /**
@@ -152,6 +81,8 @@ export class Scope {
     this.signal = signal;
     this.#steps = steps;
     this.outer = outer;
+    this.mark = { run: steps.remains };
+    steps.scopes.set(this.mark, this);
     /** What the names of the steps in this scope begin with. */
     this.prefix = outer ? `${outer.name}/` : "";
   }
@@ -322,13 +253,9 @@ export class Scope {
     this.outer?.parent.note(note);
   }
 
-  /**
-   * enter calls a function with this scope as the current one.
-   * @template T
-   * @param {() => T} work
-   */
+  /** enter calls a function with this scope as the current one. @template T @param {() => T} work */
   enter(work) {
-    return storage.run(new Map(storage.getStore()).set(this.#steps, this), work);
+    return enter(this.mark, work);
   }
 
   /**

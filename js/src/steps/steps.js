@@ -16,10 +16,12 @@ import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
 import { beforeAgents, workingAgents } from "./agents.js";
 import { expiryOf, nameOf } from "./arguments.js";
+import { currentScope, followAgent, followsAwait, isBound, isJob, remainsOf } from "./current.js";
 import { hasOpenCalls, withResults } from "./earlier.js";
 import { counted, finishedEvent } from "./ending.js";
 import { Abandoned } from "./errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "./events.js";
+import { abortedEarlier, untilAborted } from "./inbox.js";
 import { Journal } from "./journal.js";
 import { SharedNames, checkQuestions } from "./mistakes.js";
 import { Order } from "./order.js";
@@ -27,7 +29,7 @@ import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
 import { Place } from "./place.js";
 import { Runner } from "./runner.js";
-import { Scope, currentScope, escaped, followAgent, followsAwait, isBound, isJob, stepsMember } from "./scope.js";
+import { Scope, escaped, markMember, stepsMember } from "./scope.js";
 import { checkReplay } from "./slow-replays.js";
 import { spentSoFar } from "./spent.js";
 import { containStrays } from "./strays.js";
@@ -63,8 +65,8 @@ export class Steps {
   #running = new Map();
   /** Whether the source of the run is a function. */
   hasAgent = false;
-  /** Whether the agent has returned events. It has not if it has thrown, or was stopped. */
-  returnsEvents = false;
+  /** @type {WeakMap<import("./current.js").Mark, Scope>} */
+  scopes = new WeakMap();
   /** @type {(() => void) | undefined} */
   #unfollow;
   /** @type {Promise<import("../../index.js").History & { resume: unknown }> | undefined} */
@@ -77,13 +79,15 @@ export class Steps {
   /**
    * @param {import("../nodes.js").Nodes} nodes
    * @param {import("../hold.js").Hold} hold
-   * @param {{ input?: Record<string, any>, maxTakeovers: number, maxCutOffs?: number, draining: AbortSignal, level: import("../level.js").Level, tenant: import("../tenant.js").Tenant }} options
+   * @param {{ input?: Record<string, any>, maxTakeovers: number, maxCutOffs?: number, globalHooks: boolean, draining: AbortSignal, level: import("../level.js").Level, tenant: import("../tenant.js").Tenant }} options
    */
   constructor(nodes, hold, options) {
     this.#nodes = nodes;
     this.#hold = hold;
     this.#options = options;
     this.runId = hold.runId;
+    this.remains = remainsOf(this);
+    this.globalHooks = options.globalHooks;
     this.spans = new Spans(hold);
     this.earlierRecords = new EarlierRecords(nodes, hold);
     this.#root = new Scope(this, hold.signal);
@@ -196,8 +200,9 @@ export class Steps {
   /** context returns what steps add to the context of an agent. */
   context() {
     const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#runner.working > 0);
-    return /** @satisfies {import("../client.js").Runner & Pick<import("../../index.js").RecordContext, "interrupt" | "usage"> & Record<symbol, Steps>} */ ({
+    return /** @satisfies {import("../client.js").Runner & Pick<import("../../index.js").RecordContext, "interrupt" | "usage"> & Record<symbol, object>} */ ({
       [stepsMember]: this,
+      [markMember]: this.#root.mark,
       step: (name, fn, options) => runner().step(name, fn, options),
       tool: (callId, fn, options) => runner().tool(callId, fn, options),
       changed: (name) => runner().changed(name),
@@ -236,7 +241,7 @@ export class Steps {
       if (this.#journal.hasRecords) await this.ready();
     }
     const context = await contextOf();
-    for (const prepare of beforeAgents) prepare();
+    if (this.globalHooks) for (const install of beforeAgents) install();
     this.#unfollow = followAgent();
     if (!this.halted.aborted) workingAgents.set(this, /** @type {any} */ (context));
     try {
@@ -408,7 +413,7 @@ export class Steps {
    * @returns {Promise<any>}
    */
   perform(task) {
-    const { scope, name, streams } = task;
+    const { scope, name, streams } = task, signal = task.awaited?.signal;
     const refusal = this.refusal(scope);
     if (refusal) return refusal;
     const stored = this.#isReady && !this.#hold.test ? scope.past.recordOf(name) : undefined;
@@ -416,14 +421,14 @@ export class Steps {
     const late = scope.ended === "failed" || undefined;
     const performed = this.ready().then(() => {
       const called = { late, ...scope.order.call(name, streams) }, record = scope.past.recordOf(name);
-      if (scope.past.isCancelled(name)) throw new Abandoned();
+      if (scope.past.isCancelled(name)) return signal ? abortedEarlier(task) : Promise.reject(new Abandoned());
       return this.#activity.during(task, () => (record ? this.#recall(task, record) : this.#performer.perform(task, called)));
     });
     const outcome = this.#hold.probe?.step(task, performed) ?? performed;
     this.#sharedNames.watch(task, outcome);
     const ended = this.track(outcome, task);
     // An abandoned step never returns, and the end of the run does not wait for it. But a bound job must leave its queue.
-    const returned = outcome.catch((error) => {
+    const returned = (signal ? untilAborted(task, signal, outcome, this.#waits) : outcome).catch((error) => {
       if (!(error instanceof Abandoned)) throw error;
       if (scope.ended && isBound()) throw new RunlogError("run_ended", "the agent or the step of this job has ended");
       return new Promise(() => task.onAbandoned?.());
@@ -490,7 +495,7 @@ export class Steps {
   }
 
   async #begin() {
-    containStrays();
+    if (this.globalHooks) containStrays(this.remains);
     const hold = this.#hold;
     const { input, maxTakeovers, maxCutOffs = Infinity } = this.#options;
     hold.onRelease = () => [...this.#outbox.takeUnsent(), ...[...this.#stoppedUsage(), ...this.#lastEvents()].map(write)];

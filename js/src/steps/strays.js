@@ -1,7 +1,8 @@
 // Errors of agents that nobody handles. Node.js would end the process for each of them, and with it all other runs.
-import { hasCode } from "../error.js";
+// The async context of an error can mislead, because a shared connection keeps that of its first user. So no run gets its text.
+import { RunlogError, hasCode } from "../error.js";
+import { currentMarks, scopeAt } from "./current.js";
 import { StepFailed } from "./errors.js";
-import { innermostScope } from "./scope.js";
 
 const runtime = /** @type {any} */ (globalThis);
 /** The promises that the runtime has reported to this module alone. @type {WeakSet<object>} */
@@ -9,15 +10,17 @@ const hidden = new WeakSet();
 let installed = false;
 
 /**
- * containStrays keeps the errors of agents from ending the process. All other errors take their usual way.
+ * containStrays keeps the errors of an agent from ending the process. All other errors take their usual way.
  *
  * It wraps `process.emit`, because a listener would do too much and too little: it would turn off the default for all errors,
  * and the program's own listeners would still take a release for a crash.
+ * @param {import("./current.js").Remains} run
  */
-export function containStrays() {
+export function containStrays(run) {
+  run.isContained = true;
   if (installed) return;
   installed = true;
-  runtime.addEventListener?.("unhandledrejection", (/** @type {any} */ event) => isExpected(event.reason) && event.preventDefault());
+  runtime.addEventListener?.("unhandledrejection", (/** @type {any} */ event) => isOwn(event.reason) && event.preventDefault());
   const { process } = runtime;
   if (runtime.Bun) return void process.on("unhandledRejection", onRejectionInBun);
   const emit = process?.emit;
@@ -28,17 +31,19 @@ export function containStrays() {
     if (name === "unhandledRejection") return onRejection(error, origin, tell);
     if (name === "rejectionHandled") return hidden.has(error) || tell();
     if (name !== "uncaughtException") return tell();
-    return origin === "unhandledRejection" ? isExpected(error) || tell() : onException(error, tell);
+    return origin === "unhandledRejection" ? isOwn(error) || tell() : onException(error, tell);
   });
 }
 
+const containedMark = () => currentMarks().findLast(({ run }) => run.isContained);
+
 /**
- * isExpected reports whether an error needs no handler, because the log or the outcome of the run has it.
+ * isOwn reports whether this package has made an error. It needs no handler, because the log or the outcome of the run has it.
  * @param {unknown} error
  */
-function isExpected(error) {
-  const scope = innermostScope();
-  return hasCode(error, "released", "cancelled") || (scope !== undefined && (scope.isStopped || error instanceof StepFailed));
+function isOwn(error) {
+  const mark = containedMark(), scope = scopeAt(mark);
+  return hasCode(error, "released", "cancelled") || (mark !== undefined && error instanceof StepFailed) || (scope?.isStopped === true && error === scope.stopReason);
 }
 
 /**
@@ -48,11 +53,11 @@ function isExpected(error) {
  * @param {() => boolean} tell calls the listeners of the program, and reports whether it has any
  */
 function onRejection(error, promise, tell) {
-  if (!isExpected(error)) {
+  if (!isOwn(error)) {
     if (tell()) return true;
-    const scope = innermostScope();
-    if (!scope) return false;
-    console.error(`runlog: nobody awaits a promise of ${scope} that has failed:`, error);
+    const mark = containedMark();
+    if (!mark) return false;
+    console.error(`runlog: nobody awaits a promise that has failed in the async context of ${scopeAt(mark) ?? `run ${mark.run.runId}`}:`, error);
   }
   hidden.add(promise);
   return true;
@@ -63,7 +68,7 @@ function onRejection(error, promise, tell) {
  * @param {unknown} error
  */
 function onRejectionInBun(error) {
-  if (!isExpected(error) && runtime.process.listenerCount("unhandledRejection") === 1) throw error;
+  if (!isOwn(error) && runtime.process.listenerCount("unhandledRejection") === 1) throw error;
 }
 
 /**
@@ -72,11 +77,11 @@ function onRejectionInBun(error) {
  * @param {() => boolean} tell
  */
 function onException(error, tell) {
-  const scope = innermostScope();
+  const mark = containedMark(), scope = scopeAt(mark);
   if (scope?.isStopped && error === scope.stopReason) return true;
   if (tell()) return true;
-  if (!scope) return false;
-  console.error(`runlog: a callback of ${scope} has thrown:`, error);
-  scope.crash(error);
+  if (!mark) return false;
+  console.error(`runlog: a callback has thrown in the async context of ${scope ?? `run ${mark.run.runId}`}:`, error);
+  scope?.crash(new RunlogError("callback_failed", "A callback has thrown an exception. The console of the host shows it."));
   return true;
 }

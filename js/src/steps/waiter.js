@@ -12,6 +12,7 @@ import { endOf } from "./waits.js";
  * @typedef {Object} Awaited what a step without a function waits for
  * @property {number} [until] the end of a sleep, or of the wait for a message
  * @property {boolean} [inbox]
+ * @property {AbortSignal} [signal] ends an inbox
  * @property {Child} [call]
  * @typedef {{ input?: object, agent?: string, limit?: object, metadata?: object, timeoutMs?: number, defer?: { on?: string[] } }} Child
  * @typedef {import("./performer.js").Task} Task
@@ -96,20 +97,23 @@ export class Waiter {
    * @param {number | undefined} until
    */
   async #read(task, until) {
-    const { waits } = this.#parts;
-    const audience = /** @type {import("./races.js").Audience} */ (task.audience);
-    for (;;) {
+    const { outbox, waits } = this.#parts, { audience } = task, signal = task.awaited?.signal;
+    while (!signal?.aborted) {
       const inputs = await waits.look(this.#inbox.take(task));
       if (inputs?.length) {
         await task.scope.order.live();
         return { step: task.name, value: inputs };
       }
-      if (until === undefined || audience.hasWon) break;
-      if (!inputs && audience.hasChanged) continue;
-      audience.onChange = () => inputs || waits.wake(task);
+      if (until === undefined || signal?.aborted || audience?.hasWon) break;
+      if (!inputs && audience?.hasChanged) continue;
+      if (audience) audience.onChange = () => inputs || waits.wake(task);
       if (!(await waits.wait(task, inputs ? { until, message: true } : { until, unheard: true })).message) break;
     }
-    return this.#store(task, { value: [] });
+    task.isDecided = !signal?.aborted;
+    if (task.isDecided) return this.#store(task, { value: [] });
+    task.scope.throwIfStopped();
+    await outbox.join(write(stepRecord({ cancelled: task.name })));
+    throw signal?.reason;
   }
 
   /**

@@ -13,7 +13,7 @@ import { Trial } from "./trial.js";
 const optionNames = ["input", "answer", "agents", "concurrency", "timeoutMs"];
 const scriptAdvice = "The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes.";
 const rulesAdvice = "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that later code reads? " +
-  "Does code outside steps use the clock, a random number, or an order that changes?";
+  "Does code outside steps use the clock, a random number, or an order that changes? Does a step use fetchFor(run) in place of fetchFor(step)?";
 
 /**
  * crashTest tries a crash at each point of an agent. testing.d.ts describes it.

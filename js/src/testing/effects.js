@@ -1,4 +1,4 @@
-import { innermostScope } from "../steps/scope.js";
+import { currentMarks, scopeAt } from "../steps/current.js";
 import { Line } from "./line.js";
 
 /**
@@ -24,7 +24,7 @@ export class Effects {
     if (typeof name !== "string" || name === "") throw new TypeError("effect: give a name, and the idempotency key if the effect has one");
     if (host.signal.aborted) return;
     const text = key === undefined || key === null ? undefined : typeof key === "object" ? JSON.stringify(key) : String(key);
-    this.#all.push({ name, key: text, host, scope: innermostScope(), line: new Line() });
+    this.#all.push({ name, key: text, host, scope: scopeAt(currentMarks().at(-1)), line: new Line() });
   }
 
   get names() {
