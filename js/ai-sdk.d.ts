@@ -1,5 +1,6 @@
 import type { ChatTransport, ModelMessage, OutputInterface, StreamTextResult, ToolLoopAgent, ToolSet, UIMessage, streamText } from "ai";
-import type { AgentEvent, History, RecordContext, Runlog, Step } from "./index.js";
+import type { AgentEvent, History, RecordContext, Step } from "./index.js";
+import type { PageClient } from "./page.js";
 
 declare module "ai" {
   interface ToolExecutionOptions<CONTEXT> {
@@ -96,7 +97,7 @@ export interface RunlogTransport {
  * Without `watch`, the chat does not show the messages of other tabs, and the SDK puts each answer behind all messages that
  * were sent before it began.
  */
-export declare function chatTransport<Message extends UIMessage = UIMessage>(log: Runlog): ChatTransport<Message> & RunlogTransport;
+export declare function chatTransport<Message extends UIMessage = UIMessage>(log: PageClient): ChatTransport<Message> & RunlogTransport;
 
 /**
  * Returns the UI message stream of the Vercel AI SDK as AG-UI events for `record`. The message ids begin with the id of

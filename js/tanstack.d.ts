@@ -1,4 +1,5 @@
 import type { AgentEvent, Options, RecordContext, Runlog } from "./index.js";
+import type { PageClient } from "./page.js";
 
 // This package uses no types of TanStack's packages, so that it fits several versions of them.
 type Any = any;
@@ -34,7 +35,7 @@ export declare function invoke(run: RecordContext, chat: (options: Any) => unkno
  * Yields the events of a run for a connection of TanStack's client. This client does not know withdrawn messages, so it
  * gets a MESSAGES_SNAPSHOT without them. It also gets failed tools in its own form.
  */
-export declare function tailChunks<E extends AgentEvent = AgentEvent & Record<string, any>>(log: Runlog, runId: string, options?: { signal?: AbortSignal }): AsyncGenerator<E, void, void>;
+export declare function tailChunks<E extends AgentEvent = AgentEvent & Record<string, any>>(log: PageClient, runId: string, options?: { signal?: AbortSignal }): AsyncGenerator<E, void, void>;
 
 /**
  * Returns the messages of a history for `chat` and `modelMessagesToUIMessages`, with failed tools in TanStack's form. The

@@ -12,9 +12,12 @@ const prelude = `
 import type { optionNames } from "./src/option-names.js";
 import type { RecordContext, Runlog } from "./index.js";
 import type { Runlog as Built } from "./index.built.js";
+import type { PageClient } from "./page.js";
+import type { runlog as builtPage } from "./page.built.js";
 type None<T extends never> = T;
 type Differing<A, B> = Exclude<A, B> | Exclude<B, A>;
 export type Methods = None<Differing<Exclude<keyof Built, \`_\${string}\`>, keyof Runlog>>;
+export type PageMethods = None<Differing<Exclude<keyof ReturnType<typeof builtPage>, \`_\${string}\`>, keyof PageClient>>;
 type Api = Runlog & Pick<RecordContext, "step" | "tool" | "inbox" | "call" | "defer" | "interrupt">;
 type OptionsOf<F> = F extends (...all: infer All) => unknown ? (Required<All> extends [...unknown[], infer Last] ? keyof Last : never) : never;
 export type Options = None<{ [M in keyof Api & keyof typeof optionNames]: Differing<OptionsOf<Api[M]>, (typeof optionNames)[M][number]> }[keyof Api & keyof typeof optionNames]>;

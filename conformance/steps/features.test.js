@@ -63,7 +63,7 @@ it("the table has all methods and values of JavaScript", () => {
   const membersOf = (/** @type {string} */ type) => allIn(new RegExp(`^export interface ${type}\\b.*?^\\}`, "ms").exec(declared)?.[0] ?? "", /^ {2}(?:readonly )?(\w+)/gm);
   const names = [
     ...allIn(declared, /^export declare function (\w+)/gm),
-    ...Object.getOwnPropertyNames(Runlog.prototype).filter((name) => !/^_|^constructor$/.test(name)).map((name) => `log.${name}`),
+    ...[Runlog.prototype, Object.getPrototypeOf(Runlog.prototype)].flatMap(Object.getOwnPropertyNames).filter((name) => !/^_|^constructor$/.test(name)).map((name) => `log.${name}`),
     ...["StepRunner", "RecordContext", "ServeContext"].flatMap(membersOf).map((name) => `run.${name}`),
     ...membersOf("Step").map((name) => `step.${name}`),
   ];

@@ -1,4 +1,4 @@
-import { RunlogError, runlog } from "@runlog/client";
+import { RunlogError, runlog } from "@runlog/client/page";
 import { type UIMessage, useChat } from "@tanstack/ai-react";
 import { type FormEvent, useEffect, useRef, useState } from "react";
 import { createRoot } from "react-dom/client";

@@ -1,6 +1,6 @@
 import { type StreamChunk, convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
 import type { ConnectConnectionAdapter } from "@tanstack/ai-react";
-import type { Runlog } from "@runlog/client";
+import type { PageClient } from "@runlog/client/page";
 import { tailChunks, toChatMessages } from "@runlog/client/tanstack";
 
 /** renamed gives a run another id in an event, also in the questions that the run asks. */
@@ -9,7 +9,7 @@ function renamed(event: StreamChunk, from: string, to: string): StreamChunk {
 }
 
 /** Conversations in runlog, as a connection of TanStack AI. */
-export function runlogConnection(log: Runlog): ConnectConnectionAdapter {
+export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
   /** TanStack AI gives a run an id of its own. The cluster gives it another one, because a ticket may not choose ids. */
   const asked = new Map<string, Promise<{ runId: string }>>();
   const idOf = async (runId: string) => (await asked.get(runId))?.runId ?? runId;

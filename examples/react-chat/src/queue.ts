@@ -1,4 +1,4 @@
-import type { Runlog } from "@runlog/client";
+import type { PageClient } from "@runlog/client/page";
 import { useEffect, useState } from "react";
 
 export type Said = { id: string; role: "user"; content: string };
@@ -10,7 +10,7 @@ type Waiting = { queued: Said[]; turn: Said[]; hasQuestion: boolean };
  * useQueue sends messages to the queue of a thread, and follows it. The queue of `sendMessage` is in the memory of one tab.
  * This one is in the cluster, so all tabs show it, and it is answered even if the user has left.
  */
-export function useQueue(log: Runlog, threadId: string) {
+export function useQueue(log: PageClient, threadId: string) {
   const [waiting, setWaiting] = useState<Waiting>();
   const [error, setError] = useState<Error>();
   useEffect(() => {
@@ -47,7 +47,7 @@ export function useQueue(log: Runlog, threadId: string) {
 }
 
 /** follow reports what waits, at the start and after each change. */
-async function follow(log: Runlog, threadId: string, signal: AbortSignal, report: (waiting: Waiting) => void) {
+async function follow(log: PageClient, threadId: string, signal: AbortSignal, report: (waiting: Waiting) => void) {
   let turn: Said[] = [];
   async function load() {
     const { queued = [], interrupts, cursor } = await log.thread(threadId, { signal });

@@ -1,5 +1,5 @@
 import { useChat } from "@ai-sdk/react";
-import type { Runlog } from "@runlog/client";
+import type { PageClient } from "@runlog/client/page";
 import type { QueuedMessage, chatTransport } from "@runlog/client/ai-sdk";
 import { lastAssistantMessageIsCompleteWithApprovalResponses } from "ai";
 import { type SubmitEvent, useEffect, useState } from "react";
@@ -7,7 +7,7 @@ import { Message } from "./message";
 
 const suggestions = ["Find a hotel in Lisbon", "Book the Old Mill", "Plan a long trip"];
 
-export function Chat({ threadId, log, transport }: { threadId: string; log: Runlog; transport: ReturnType<typeof chatTransport> }) {
+export function Chat({ threadId, log, transport }: { threadId: string; log: PageClient; transport: ReturnType<typeof chatTransport> }) {
   const chat = useChat({ id: threadId, transport, sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses });
   const [watchError, setWatchError] = useState<Error>();
   const [queue, setQueue] = useState<QueuedMessage[]>([]);

@@ -1,4 +1,4 @@
-import { RunlogError, runlog } from "@runlog/client";
+import { RunlogError, runlog } from "@runlog/client/page";
 import { chatTransport } from "@runlog/client/ai-sdk";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";

@@ -1,5 +1,3 @@
-/** The `code` of a step that has timed out. */
-export const timeoutCode = "step_timeout";
 /** The `code` of a step whose function has returned something that cannot be stored. It has had its effect, so it never runs again. */
 export const unstoredCode = "result_not_stored";
 

@@ -1,11 +1,13 @@
 // The events that steps store. The packages for Go and Python store the same.
-import { timeoutCode } from "./errors.js";
 import { encode, typesKey } from "./values.js";
 
 /**
  * @typedef {"TEXT" | "REASONING"} Kind the kind of a message
  * @typedef {Record<string, unknown>} Metadata
  */
+
+/** The `code` of a step that has timed out. */
+export const timeoutCode = "step_timeout";
 
 /** The `source` of the RAW events that are step records. */
 const recordSource = "runlog.record";

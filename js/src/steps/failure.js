@@ -1,6 +1,6 @@
 // What records keep of an exception, and the error that each host makes from that.
-import { StepFailed, StepInterrupted, cut, stackOf, textOf, timeoutCode } from "./errors.js";
-import { interruptedResult } from "./events.js";
+import { StepFailed, StepInterrupted, cut, stackOf, textOf } from "./errors.js";
+import { interruptedResult, timeoutCode } from "./events.js";
 
 /**
  * @typedef {Object} Cause an exception, as all languages store it

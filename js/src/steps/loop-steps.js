@@ -1,6 +1,7 @@
 import { flagOf, timeoutOf } from "../options.js";
 import { childController } from "../signals.js";
-import { StepFailed, textOf, timeoutCode } from "./errors.js";
+import { StepFailed, textOf } from "./errors.js";
+import { timeoutCode } from "./events.js";
 import { blame, causeIn, standInFor } from "./failure.js";
 
 /** @typedef {import("./scope.js").Scope} Scope */

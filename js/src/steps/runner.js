@@ -1,5 +1,6 @@
 import { Attempt } from "./attempt.js";
-import { StepFailed, keepThrown, timeoutCode, unstoredCode } from "./errors.js";
+import { StepFailed, keepThrown, unstoredCode } from "./errors.js";
+import { timeoutCode } from "./events.js";
 import { errorOf } from "./failure.js";
 import { storeCutOff, storeError, storeInterruption, storeRetry, storeValue } from "./record.js";
 import { delayOf, triesAgain } from "./retry.js";

@@ -1,5 +1,6 @@
 import { childController } from "../signals.js";
-import { StepFailed, timeoutCode } from "./errors.js";
+import { StepFailed } from "./errors.js";
+import { timeoutCode } from "./events.js";
 
 /** `setTimeout` fires at once after a longer time. */
 const longestTimerMs = 2 ** 31 - 1;

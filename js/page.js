@@ -1,0 +1,8 @@
+// runlog for web pages: the client without the code of a host. page.d.ts describes these names.
+import { PageClient } from "./src/page-client.js";
+
+export { defineAgent } from "./src/agents.js";
+export { RunlogError } from "./src/error.js";
+
+/** @type {(urls: string | readonly string[], options?: import("./page.js").PageOptions) => PageClient} */
+export const runlog = (urls, options) => new PageClient(urls, options);
