@@ -11,7 +11,7 @@ import { call, inTurn, text, unique } from "./scripted-model.js";
 import { cluster, log } from "../../js/tests/shared-cluster.js";
 import { say } from "./tanstack-features.js";
 
-/** @type {Record<string, Array<{ send: string, prompt: string, error?: string, fallback?: string }>>} */
+/** @type {Record<string, Array<{ send: string, prompt: string, model?: string, error?: string, fallback?: string }>>} */
 const cases = JSON.parse(readFileSync(new URL("../models/attachments.json", import.meta.url), "utf8"));
 
 /** @param {string} images @returns {any[]} */
@@ -27,6 +27,7 @@ class Thread {
   prompts = [];
   /** @type {string | undefined} */
   error;
+  model = "m";
 
   /** @param {unknown} prompt */
   refusalOf(prompt) {
@@ -44,15 +45,26 @@ class Thread {
   }
 }
 
-/** @param {Thread} thread @param {any} run @param {any} [options] @param {any[][]} answers */
-function withAiSdk(thread, run, options, ...answers) {
-  const model = inTurn(...answers, text("fine")), answer = model.doStream;
+/** @param {Thread} thread @param {string} modelId @param {any[][]} answers */
+function modelOf(thread, modelId, ...answers) {
+  const model = Object.assign(inTurn(...answers, text("fine")), { modelId }), answer = model.doStream;
   model.doStream = async (request) => {
     const refusal = thread.refusalOf(request.prompt);
     if (refusal) throw new APICallError({ message: refusal.message, statusCode: refusal.status, url: "", requestBodyValues: {} });
     return answer(request);
   };
-  return aiSdk.invoke(run, streamText, { model, ...options });
+  return model;
+}
+
+/** @param {Thread} thread @param {any} run @param {any} [options] @param {any[][]} answers */
+const withAiSdk = (thread, run, options, ...answers) => aiSdk.invoke(run, streamText, { model: modelOf(thread, thread.model, ...answers), ...options });
+
+/** @param {Thread} thread @param {string} model @param {{ messages: any[] }} history */
+async function withFetch(thread, model, { messages }) {
+  const error = thread.refusalOf(messages) ?? (model === "blind" && JSON.stringify(messages).includes("GOOD") ? { status: 400, message: "no images" } : undefined);
+  const choices = [{ index: 0, message: { role: "assistant", content: "fine" }, finish_reason: "stop" }];
+  const fetch = createDurableFetch({ fetch: async () => Response.json(error ? { error } : { choices }, { status: error?.status }) });
+  assert.ok((await fetch(`${cluster.urls[0]}/chat/completions`, { method: "POST", body: JSON.stringify({ model, messages }) })).ok);
 }
 
 const bytesOf = (/** @type {string} */ base64) => new Uint8Array(Buffer.from(base64, "base64"));
@@ -73,13 +85,11 @@ const ways = {
       if (refusal) yield { type: "RUN_ERROR", code: String(refusal.status), message: refusal.message };
       else yield* [...say("fine"), { type: "RUN_FINISHED", finishReason: "stop", runId, threadId }];
     }
-    return tanstack.invoke(run, chat, /** @type {any} */ ({ adapter: { kind: "text", name: "scripted", model: "m", chatStream }, messages: own, debug: false }));
+    return tanstack.invoke(run, chat, /** @type {any} */ ({ adapter: { kind: "text", name: "scripted", model: thread.model, chatStream }, messages: own, debug: false }));
   },
   async durableFetch(thread, run, own) {
-    const messages = own ? converted(own, (data) => ({ type: "image_url", image_url: { url: `data:image/png;base64,${data}` } })) : (await historyFor(run, "openai")).messages;
-    const error = thread.refusalOf(messages), choices = [{ index: 0, message: { role: "assistant", content: "fine" }, finish_reason: "stop" }];
-    const fetch = createDurableFetch({ fetch: async () => Response.json(error ? { error } : { choices }, { status: error?.status }) });
-    assert.ok((await fetch(`${cluster.urls[0]}/chat/completions`, { method: "POST", body: JSON.stringify({ model: "m", messages }) })).ok);
+    const messages = own ? converted(own, (data) => ({ type: "image_url", image_url: { url: `data:image/png;base64,${data}` } })) : (await historyFor(run, "openai", { model: thread.model })).messages;
+    await withFetch(thread, thread.model, { messages });
   },
 };
 
@@ -88,8 +98,8 @@ for (const [way, ask] of Object.entries(ways)) {
     for (const [name, turns] of Object.entries(cases)) {
       it(name, async () => {
         const thread = new Thread(), prompts = [];
-        for (const { send, error, fallback } of turns) {
-          thread.error = error;
+        for (const { send, model = "m", error, fallback } of turns) {
+          Object.assign(thread, { model, error });
           prompts.push(await thread.turn(send, (run) => ask(thread, run).catch((thrown) => (fallback ? ask(thread, run, questionOf(fallback)) : Promise.reject(thrown)))));
         }
         assert.deepEqual(prompts, turns.map(({ prompt }) => prompt));
@@ -166,4 +176,40 @@ it("records without names count for all attachments", async () => {
   await thread.turn("GOOD", (run) => run.step("model", (/** @type {any} */ step) => void step.text("fine")));
   await thread.turn("BAAD", (run) => run.step("model", () => Promise.reject(Object.assign(new Error("no"), { status: 400 }))));
   assert.equal(await thread.turn("", (run) => withAiSdk(thread, run)), "GOOD note");
+});
+
+for (const [status, wanted] of [[400, "note"], [413, "note"], [415, "note"], [422, "note"], [403, "GOOD"], [404, "GOOD"], [undefined, "GOOD"]]) {
+  it(`after another step has failed with the status ${status}, the prompt has ${wanted}`, async () => {
+    const thread = new Thread();
+    await thread.turn("GOOD", (run) => run.step("load", () => Promise.reject(Object.assign(new Error("Unsupported document"), { status }))));
+    assert.equal(await thread.turn("", (run) => ways.durableFetch(thread, run)), wanted);
+  });
+}
+
+/** @type {Array<[string, (ask: (model: string, named?: string) => Promise<void>) => Promise<void>, string[]]>} */
+const teams = [
+  ["each model has its own history", (ask) => ask("blind", "blind").finally(() => ask("m", "m")), ["note", "GOOD"]],
+  ["the history names no model", (ask) => ask("blind"), ["note"]],
+  ["the history names another model", (ask) => ask("blind", "m"), ["note"]],
+  ["a fallback has a history without a model", (ask) => ask("blind").catch(() => ask("m")), ["GOOD", "GOOD"]],
+  ["a fallback has the history of the first model", (ask) => ask("blind", "blind").catch(() => ask("m", "blind")), ["GOOD", "GOOD"]],
+  ["a second model may fail with the same history", (ask) => ask("m", "m").then(() => ask("blind", "m")).catch(() => {}), ["GOOD", "GOOD"]],
+  ["a second model fails the run with the same history", (ask) => ask("m", "m").then(() => ask("blind", "m")), ["note", "note"]],
+];
+for (const [what, agent, wanted] of teams) {
+  it(`a model reads no images, and ${what}`, async () => {
+    const thread = new Thread();
+    for (const images of ["GOOD", "", ""]) await thread.turn(images, (run) => agent(async (model, named) => withFetch(thread, model, await historyFor(run, "openai", { model: named }))));
+    assert.deepEqual(thread.prompts, wanted);
+  });
+}
+
+it("each step of the AI SDK has the notes of its model", async () => {
+  const thread = new Thread(), tools = { look: tool({ inputSchema: jsonSchema({ type: "object" }), execute: async () => "seen" }) };
+  thread.error = "400 no images";
+  await thread.turn("GOOD", (run) => withAiSdk(thread, run));
+  thread.error = undefined;
+  const prepareStep = (/** @type {any} */ { stepNumber }) => (stepNumber === 1 ? { model: modelOf(thread, "vision", [call("look")]) } : {});
+  await thread.turn("", (run) => withAiSdk(thread, run, { tools, prepareStep, stopWhen: stepCountIs(3) }, [call("look")]));
+  assert.deepEqual(thread.prompts, ["note", "GOOD", "note"]);
 });

@@ -3,18 +3,20 @@
 /**
  * @typedef {Record<string, any>} Json
  * @typedef {ReturnType<typeof callOf> & { isOther?: boolean }} Call
- * @typedef {{ at: number, part: Json, name: string, failures: number, isAnswered?: boolean, isAccepted?: boolean, isLastTry?: boolean,
+ * @typedef {{ at: number, part: Json, name: string, failures: number, isReadable?: boolean, isAnswered?: boolean, isAccepted?: boolean, isLastTry?: boolean,
  *   rejection?: { reason: string, turn: number, isFinal: boolean, answers: number } }} File
  */
 
 /** A record names only the last attachments of its prompt. */
 export const mostNames = 32;
 
+export const refusals = [400, 413, 415, 422];
+
 const mostUnlikelyFailures = 3, answersBeforeLastTry = 2;
 
 /** What an error blames. The first match counts. @type {Array<[string, RegExp]>} */
 const blamed = [
-  ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|model_not_found|_tokens is/i],
+  ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|_tokens is/i],
   ["unknown", /timeout while|timed out/i],
   ["attachment", /(?<![\w/-])(invalid_|input_)?(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal|provided url)(s|ing|_?(url|data|id|type))?(?![\w-])/i],
   ["size", /too (long|large)|context.(length|window)|token count|payload size/i],
@@ -27,9 +29,10 @@ export function callOf(record) {
   const isDownload = name === "AI_DownloadError", mark = isDownload ? {} : [record.value ?? record].flat()[0];
   let blames = blamed.find(([, words]) => words.test(text))?.[0] ?? (status === 413 ? "size" : "unknown");
   if (isDownload) blames = [400, 401, 403, 404, 410].includes(status) || /not allowed|exceed/.test(text) ? "attachment" : "setting";
-  else if (!(status ? [400, 413, 415, 422].includes(status) || ([403, 404].includes(status) && blames === "attachment") : /unsupported|not support|only .{1,80} supported/i.test(text))) blames = "";
+  else if (!(status ? refusals.includes(status) || ([403, 404].includes(status) && blames === "attachment") : /unsupported|not support|only .{1,80} supported/i.test(text))) blames = "";
   const names = /** @type {string[] | undefined} */ (mark?.textOnly ? [] : Array.isArray(mark?.attachments) ? mark.attachments : undefined);
-  return { names, blames, text, reason: text.replace(/\b\w*\d\w*/g, ""), isAnswered: record.error === undefined && !record.interrupted };
+  const models = /** @type {string[]} */ (mark?.promptFor ?? []);
+  return { names, models, status, blames, text, reason: text.replace(/\b\w*\d\w*/g, ""), isAnswered: record.error === undefined && !record.interrupted };
 }
 
 export class Verdicts {
@@ -44,15 +47,16 @@ export class Verdicts {
     this.#messages = messages;
   }
 
-  /** @param {Call[]} calls of the next run @param {number} end the place of its last message */
-  judge(calls, end) {
+  /** @param {Call[]} all of the next run @param {Call[]} calls those that count for the model @param {number} end the place of its last message */
+  judge(all, calls, end) {
     const turn = this.#messages.findLastIndex(({ role }, at) => at <= end && role === "user"), files = this.files.filter(({ at }) => at <= end);
-    const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn), has = matcherOf(calls, sent);
+    const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn), has = matcherOf(all, sent);
     /** @type {Array<[File, Call]>} */
     const failed = [];
     for (const file of sent) {
       const hasReply = this.#hasReply(file.at, end), own = calls.filter((call) => has(call, file) && !(call.isOther && hasReply));
       const refusal = own.slice(hasReply ? -1 : 0).findLast(({ blames }) => blames), isAnswered = own.some((call) => call.isAnswered);
+      file.isReadable ||= all.some((call) => call.isAnswered && has(call, file));
       file.isAnswered ||= isAnswered;
       if (refusal && !(isAnswered && file.isAccepted && refusal.blames !== "attachment")) failed.push([file, refusal]);
       else if (isAnswered) Object.assign(file, { isAccepted: true, isLastTry: false, rejection: undefined, failures: 0 });
@@ -69,7 +73,7 @@ export class Verdicts {
       ([file, call]) => isQuoted(file, call),
       ([file, { text }]) => linkOf(file) && /download|fetch|expired|not (exist|found)/i.test(text),
       ([file]) => !file.isAccepted,
-      ([file]) => !file.isAnswered,
+      ([file]) => !file.isReadable,
       ([{ at, part }, { text }]) => this.#messages[at].content[/content[.[](\d+)/.exec(text)?.[1] ?? -1] === part,
     ];
     return signs.reduce((left, sign) => (left.some(sign) ? left.filter(sign) : left), failed);

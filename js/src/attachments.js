@@ -1,9 +1,10 @@
 // Notes for rejected attachments. See _attachments.py.
 import { digest } from "./digest.js";
-import { EarlierRecords, writerOf } from "./earlier-records.js";
-import { Verdicts, callOf, mostNames } from "./attachments-verdicts.js";
+import { writerOf } from "./earlier-records.js";
+import { Verdicts, callOf, mostNames, refusals } from "./attachments-verdicts.js";
 
 /** @typedef {Record<string, any>} Json */
+/** @typedef {import("./earlier-records.js").EarlierRecords} EarlierRecords */
 
 export const leftOut = { type: "text", text: "[left out: an attachment that could not be read]" };
 
@@ -50,24 +51,30 @@ function sampleOf(part) {
 /** @param {Json} part */
 const nameOf = async (part) => (await digest(sampleOf(part))).slice(0, 8);
 
-/** markOf names the attachments of a prompt for its record. @param {unknown} prompt */
-export async function markOf(prompt) {
+/**
+ * markOf names the attachments of a prompt for its record.
+ * @param {unknown} prompt
+ * @param {string | undefined} model that gets it
+ * @param {Set<string>} [expected] the models that the run has made histories for. If it asks another one, that gets their notes
+ */
+export async function markOf(prompt, model, expected = new Set()) {
   const parts = [prompt].flat().flatMap((message) => filesOf(message ?? {})).slice(-mostNames);
-  return parts.length > 0 ? { attachments: await Promise.all(parts.map(nameOf)) } : { textOnly: true };
+  const promptFor = model ? [model, ...(expected.has(model) ? [] : expected)] : [];
+  return parts.length > 0 ? { attachments: await Promise.all(parts.map(nameOf)), promptFor } : { textOnly: true };
 }
 
 /**
- * readRejected returns the attachments of earlier messages that a provider has rejected.
- * @param {import("./nodes.js").Nodes} nodes
- * @param {import("./hold.js").Hold} hold
+ * readRejected returns the attachments of earlier messages that a model has rejected.
+ * @param {import("./steps/steps.js").Steps} steps
  * @param {Json[]} messages up to the question of the run
+ * @param {string} [model] without it, the calls of all models count
  */
-export async function readRejected(nodes, hold, messages) {
+export async function readRejected({ earlierRecords, runId }, messages, model) {
   const newest = messages.findLastIndex(({ role }) => role === "user"), verdicts = new Verdicts(messages);
   for (let at = 0; at < newest; at++) for (const part of attachmentsOf(messages[at])) verdicts.files.push({ at, part, name: await nameOf(part), failures: 0 });
-  if (verdicts.files.length > 0) await follow(new EarlierRecords(nodes, hold), messages, newest, verdicts);
+  if (verdicts.files.length > 0) await follow(earlierRecords, messages, newest, verdicts, model);
   const rejected = verdicts.files.filter(({ rejection }) => rejection);
-  if (rejected.some(({ rejection }) => rejection?.answers === 0)) console.warn(`runlog: run ${hold.runId} leaves out attachments, because a provider has rejected a prompt with them`);
+  if (rejected.some(({ rejection }) => rejection?.answers === 0)) console.warn(`runlog: run ${runId} leaves out attachments, because a provider has rejected a prompt with them`);
   return new Set(rejected.map(({ part }) => part));
 }
 
@@ -77,33 +84,40 @@ export async function readRejected(nodes, hold, messages) {
  * @param {Json[]} messages
  * @param {number} newest
  * @param {Verdicts} verdicts
+ * @param {string} [model]
  */
-async function follow(earlier, messages, newest, verdicts) {
+async function follow(earlier, messages, newest, verdicts, model) {
   const runIds = await earlier.runIds(), all = new Set(runIds), runs = [];
   const spoken = new Map(messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]));
   for (const runId of runIds.reverse()) {
-    const calls = await earlier.once(`calls ${runId}`, () => callsOf(earlier, runId)), works = calls.every(({ isAnswered }) => isAnswered);
+    const made = await earlier.once(`calls ${runId}`, () => callsOf(earlier, runId));
+    const calls = made.filter(({ models }) => !model || models.length === 0 || models.includes(model)), works = calls.every(({ isAnswered }) => isAnswered);
     let end = spoken.get(runId) ?? -1;
     if (end < 0 || !works) {
       const lastId = await earlier.once(`last ${runId}`, async () => (await earlier.read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id);
       end = Math.max(end, messages.findLastIndex(({ id }) => id === lastId));
     }
     if (end < 0 || end >= newest) continue;
-    runs.unshift({ calls, end });
+    runs.unshift({ made, calls, end });
     const names = verdicts.files.filter(({ at }) => at <= end).map(({ name }) => name).join();
     if (!names || (works && calls.some((call) => call.names?.join() === names))) break;
   }
-  for (const { calls, end } of runs) verdicts.judge(calls, end);
+  for (const { made, calls, end } of runs) verdicts.judge(made, calls, end);
 }
 
 /** @param {EarlierRecords} earlier @param {string} runId */
 async function callsOf(earlier, runId) {
   const calls = [], others = [];
+  let hasFailed = false;
   for await (const record of earlier.of(runId)) {
+    hasFailed ||= "failure" in record;
     if (/(^|\/)model[#:][^/]*$/.test(record.step)) calls.push(callOf(record));
     else if (record.failure ?? record.cause) others.push({ ...callOf({ error: "", cause: record.failure ?? record.cause }), isOther: true });
   }
-  if (calls.every(({ isAnswered }) => isAnswered)) calls.push(...others.filter(({ blames }) => blames === "attachment"));
+  // A model that has answered keeps its attachments, unless another one has failed the run with them.
+  const served = calls.filter(({ isAnswered }) => isAnswered && !hasFailed).map(({ models }) => models[0]);
+  for (const call of calls) call.models = call.models.filter((model, at) => at === 0 || !served.includes(model));
+  if (calls.every(({ isAnswered }) => isAnswered)) calls.push(...others.filter(({ status, blames }) => refusals.includes(status) && blames === "attachment"));
   return calls.filter(({ isAnswered, blames }) => isAnswered || blames);
 }
 

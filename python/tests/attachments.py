@@ -2,7 +2,7 @@
 
 In each turn, the user `send`s some images, and the first request must have those of `prompt`. The provider rejects the
 image BAAD. With `error`, it refuses every request without the image LOGO. With `fallback`, the agent then asks with
-only that image.
+only that image. A turn can name its `model`.
 """
 
 import json
@@ -40,6 +40,10 @@ class Thread:
         self.prompts: list[str] = []
         self._calls_tool = False
 
+    @property
+    def model(self) -> str:
+        return self.turn.get("model", "m")
+
     async def play(self, case: str, agent: Callable[[Any], Awaitable[Any]]) -> None:
         for turn in CASES[case]:
             self.turn, self.prompts = turn, []
@@ -62,7 +66,8 @@ class Thread:
     def _respond(self, request: httpx.Request) -> httpx.Response:
         body = request.content.decode()
         self.prompts.append(" ".join(re.findall("GOOD|BAAD|left out", body)).replace("left out", "note"))
-        if "LOGO" not in body and (error := self.turn.get("error", "400 not an image" if "BAAD" in body else "")):
+        is_bad = "BAAD" in body or ("GOOD" in body and json.loads(body)["model"] == "blind")
+        if "LOGO" not in body and (error := self.turn.get("error", "400 not an image" if is_bad else "")):
             members = {"message": error[4:], "type": "invalid_request_error", "param": None, "code": None}
             return httpx.Response(int(error[:3]), json={"error": members})
         call = {"index": 0, "id": "c", "type": "function", "function": {"name": "look", "arguments": "{}"}}

@@ -40,19 +40,12 @@ export async function invoke(run, agent, given = {}) {
     /** @type {ReturnType<typeof run.history> | undefined} */
     let read;
     const history = () => (read ??= run.history());
-    for (const name of ["messages", "prompt"]) {
-      if (!Array.isArray(options[name]) || options[name].flatMap(attachmentsOf).length === 0) continue;
-      const { messages } = await history();
-      options[name] = withNotes(options[name], messages, await run[stepsMember].rejected(messages));
-    }
     if (options.messages === undefined && options.prompt === undefined) {
-      const { messages, interrupts } = withNewestAnswers(await history(), run.runId);
-      const readable = withNotes(messages, messages, await run[stepsMember].rejected(messages));
-      options.messages = await messagesOf({ messages: readable, interrupts }, loop, steering.taken, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
+      options.messages = await messagesOf(withNewestAnswers(await history(), run.runId), loop, steering.taken, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
     }
     for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = await withRealApprovals(options[name], run.runId, history, Boolean(approvalsNeed));
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
-    const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, (settings) => withSteps(loop, steering, settings, noRepeat));
+    const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, (settings) => withSteps(loop, steering, settings, noRepeat, notesOf(run[stepsMember], history, steering)));
     await loop.steps.run(() => loop.follow(result.fullStream));
     loop.scope.answerWith(result, () => ((options.output ?? agent.settings?.output) ? result.output : result.text));
     return result;
@@ -84,10 +77,30 @@ function followTimeouts(loop, signal, timeout) {
  * @param {any[]} taken by an earlier `invoke` of this run
  * @param {Parameters<typeof toModelMessages>[1]} options
  */
-async function messagesOf(history, loop, taken, options) {
-  history.messages.push(...taken);
+async function messagesOf({ messages, interrupts }, loop, taken, options) {
+  const history = { messages: [...messages, ...taken], interrupts };
   for (const toolCallId of passedOver(history)) loop.deny(toolCallId);
   return toModelMessages(history, options);
+}
+
+/**
+ * notesOf returns a function that replaces the attachments which a model has rejected. Each step can have another model.
+ * @param {import("../steps/steps.js").Steps} steps
+ * @param {() => Promise<{ messages: any[] }>} history
+ * @param {Steering} steering
+ * @returns {(prompt: any[], model: any) => Promise<any[]>}
+ */
+function notesOf(steps, history, { taken }) {
+  const rejected = new Map(), originals = new WeakMap(); // the SDK keeps the messages of the step before
+  return async (given, { modelId }) => {
+    const prompt = given.map((message) => originals.get(message) ?? message);
+    if (prompt.flatMap(attachmentsOf).length === 0) return prompt;
+    const { messages } = await history();
+    if (!rejected.has(modelId)) rejected.set(modelId, await steps.rejected(messages, modelId));
+    const noted = withNotes(prompt, [...messages, ...taken], rejected.get(modelId));
+    noted.forEach((message, at) => originals.set(message, prompt[at]));
+    return noted;
+  };
 }
 
 /**
@@ -121,8 +134,9 @@ function refuseUnrecorded(options) {
  * @param {Steering} steering
  * @param {any} options
  * @param {string[]} noRepeat
+ * @param {ReturnType<typeof notesOf>} noted
  */
-function withSteps(loop, steering, options, noRepeat) {
+function withSteps(loop, steering, options, noRepeat, noted) {
   refuseUnrecorded(options);
   const { tools, prepareStep, experimental_repairToolCall: oldRepair, repairToolCall = oldRepair, ...rest } = options;
   if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
@@ -141,12 +155,12 @@ function withSteps(loop, steering, options, noRepeat) {
     experimental_repairToolCall: repair,
     async prepareStep(/** @type {any} */ step) {
       checkApprovals(options, step);
-      const messages = await steering.messagesFor(step);
-      const prepared = await prepareStep?.(messages ? { ...step, messages } : step);
+      const messages = (await steering.messagesFor(step)) ?? step.messages;
+      const prepared = await prepareStep?.({ ...step, messages: await noted(messages, step.model) });
       watch(loop, step, prepared);
       const model = prepared?.model ?? step.model; // here the SDK has turned the name of a model into the model
       if (typeof model === "string") throw new TypeError("invoke: prepareStep must return a model, not its name. Use gateway(name)");
-      return { ...prepared, messages: prepared?.messages ?? messages, model: durableModel(loop, model) };
+      return { ...prepared, messages: await noted(prepared?.messages ?? messages, model), model: durableModel(loop, model) };
     },
   };
 }

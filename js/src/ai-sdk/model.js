@@ -94,7 +94,7 @@ class ModelCall {
     const { abortSignal } = this.#options;
     abortSignal.throwIfAborted();
     attempt.usage = [usageOf(this.#model)];
-    attempt.mark = await markOf(this.#options.prompt);
+    attempt.mark = await markOf(this.#options.prompt, this.#model.modelId);
     if (this.#loop.steps.storesInstructions) await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
     const { stream, ...response } = await unlessAborted(Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })), abortSignal);
     const reader = (this.#reader = stream.getReader());

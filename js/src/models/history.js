@@ -42,7 +42,7 @@ export async function historyFor(run, api, options) {
   const conversationOf = async () => /** @type {any} */ (run).messages ?? (await run.history()).messages;
   if (exported.messages.some((/** @type {Json} */ message) => filesOf(message).length > 0)) {
     const messages = await conversationOf();
-    exported.messages = withNotes(exported.messages, messages, await steps.rejected(messages), true);
+    exported.messages = withNotes(exported.messages, messages, await steps.rejected(messages, model), true);
   }
   const history = forms[api](exported), form = promptForms[api];
   if (model) {

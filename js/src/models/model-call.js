@@ -102,7 +102,7 @@ export class ModelCall {
     const request = this.#request, { timeoutMs } = this.#settings, stop = new AbortController();
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => follow(stop, signal));
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
-    attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents);
+    attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents, request.model, this.#steps.expectedModels);
     try {
       const speaker = this.#isSilent ? undefined : new Speaker(attempt), { model } = request;
       if (this.#settings.storeInstructions) await attempt.storeInstructions({ model, ...request.body });

@@ -73,6 +73,8 @@ export class Steps {
   answers = new WeakMap();
   /** The prefix of the scope in which the tool of a call was called, by the id of the call. @type {Map<string, string>} */
   toolPlaces = new Map();
+  /** The models that the run has made histories for. @type {Set<string>} */
+  expectedModels = new Set();
 
   /**
    * @param {import("../nodes.js").Nodes} nodes
@@ -172,9 +174,10 @@ export class Steps {
     return { runId: this.runId, at: tail };
   }
 
-  /** rejected returns the attachments that a provider has rejected in an earlier run. @param {Array<Record<string, any>>} messages */
-  rejected(messages) {
-    return this.keep(() => readRejected(this.#nodes, this.#hold, messages));
+  /** rejected returns the attachments that a model has rejected in an earlier run. @param {Array<Record<string, any>>} messages @param {string} [model] */
+  rejected(messages, model) {
+    if (model) this.expectedModels.add(model);
+    return this.keep(() => readRejected(this, messages, model));
   }
 
   /** input returns what the run was created with. Call it after `ready`. */

@@ -40,7 +40,7 @@ export async function invoke(run, chat, given) {
   const isOpen = (/** @type {string} */ id) => !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
   const resume = answers?.filter((/** @type {any} */ { interruptId }) => isOpen(interruptId));
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
-  const readable = withNotes(options.messages ?? history.messages, history.messages, await /** @type {any} */ (run)[stepsMember].rejected(history.messages));
+  const readable = withNotes(options.messages ?? history.messages, history.messages, await /** @type {any} */ (run)[stepsMember].rejected(history.messages, options.adapter.model));
   const messages = options.messages ? forModel(readable, allowUntrustedInstructions) : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
   loop.edit(editedCalls(history, resume, decided));
   const letGo = scope.keepRun();

@@ -113,7 +113,7 @@ export class ModelCalls {
     const answer = (this.#answer = new Answer(attempt));
     this.worked = true;
     attempt.usage = usageOf(adapter);
-    attempt.mark = await markOf(options.messages);
+    attempt.mark = await markOf(options.messages, adapter.model);
     /** @type {any[]} */
     const chunks = [];
     /** @type {{ error: unknown, chunk?: any } | undefined} */
@@ -209,7 +209,7 @@ function keep(chunks, sent) {
  * @returns {any[]}
  */
 function asSent(stored) {
-  const { lengths, textOnly: _, attachments: __, ...chunk } = stored;
+  const { lengths, textOnly: _, attachments: __, promptFor: ___, ...chunk } = stored;
   let end = 0;
   return lengths?.map((/** @type {number} */ length) => ({ ...chunk, delta: chunk.delta.slice(end, (end += length)) })) ?? [chunk];
 }

@@ -11,7 +11,7 @@ from ._conversation import LEFT_OUT
 from ._earlier_records import EarlierRecords, writer_of
 from ._events import Json
 from ._steps._execution import Execution
-from ._verdicts import MAX_NAMES, Call, File, Verdicts, call_of
+from ._verdicts import MAX_NAMES, REFUSALS, Call, File, Verdicts, call_of
 
 _MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")
 # The export has a text file as this line and its text.
@@ -145,29 +145,34 @@ def _content_of(part: object) -> str | None:
     return part if isinstance(part, str) else None
 
 
-def mark_of(execution: Execution, prompt: object) -> Json:
-    """Returns a member for the outcome of a model step, which names the attachments of its prompt."""
+def mark_of(execution: Execution, prompt: object, model: str | None) -> Json:
+    """Names the attachments of a prompt for its record. An unexpected model gets the notes of the expected ones."""
     parts: list[Json] = []
     for part in (part for one in (prompt if isinstance(prompt, list) else [prompt]) for part in _parts_of(one)):
         parts += [part] if is_attachment(part) else [{"data": head} for head in _TEXT_FILE_HEAD.findall(_text_of(part))]
     if parts:
-        return {"attachments": [*map(name_of, parts[-MAX_NAMES:])]}
+        others = () if model in execution.expected_models else sorted(execution.expected_models)
+        return {"attachments": [*map(name_of, parts[-MAX_NAMES:])], "promptFor": [model, *others] if model else []}
     return {"textOnly": True} if any(map(attachments_of, execution.branch["messages"])) else {}
 
 
-async def read_rejected(execution: Execution, messages: list[Json]) -> RejectedMessages:
-    """Returns the earlier messages with attachments that a provider has rejected."""
+async def read_rejected(execution: Execution, messages: list[Json], model: str | None) -> RejectedMessages:
+    """Returns the earlier messages with attachments that a model has rejected. Without a name, all models count."""
+    if model:
+        execution.expected_models.add(model)
     newest = max((at for at, one in enumerate(messages) if one["role"] == "user"), default=0)
     files = [File(at, part, name_of(part)) for at, one in enumerate(messages) for part in attachments_of(one)]
     if files and files[0].at < newest:
-        await _follow(EarlierRecords(execution), messages, newest, Verdicts(messages, files))
+        await _follow(EarlierRecords(execution), messages, newest, Verdicts(messages, files), model)
     if any(file.rejection and file.rejection.answers == 0 for file in files):
         run_id = execution.hold.run_id
         logger.warning("run %s leaves out attachments, because a provider has rejected a prompt with them", run_id)
     return RejectedMessages(messages, files)
 
 
-async def _follow(earlier: EarlierRecords, messages: list[Json], newest: int, verdicts: Verdicts) -> None:
+async def _follow(
+    earlier: EarlierRecords, messages: list[Json], newest: int, verdicts: Verdicts, model: str | None
+) -> None:
     """Reads the earlier runs, back to one that got answers with all attachments.
 
     The status of a run does not tell how its model calls have ended, because an agent can catch the error.
@@ -176,30 +181,36 @@ async def _follow(earlier: EarlierRecords, messages: list[Json], newest: int, ve
     known, places, runs = {*run_ids}, {one["id"]: at for at, one in enumerate(messages)}, []
     spoken = {writer_of(one["id"], known): at for at, one in enumerate(messages) if one["role"] == "assistant"}
     for run_id in reversed(run_ids):
-        calls = [Call(*call) for call in await earlier.once(_calls_of, run_id)]
+        made = [Call(*call) for call in await earlier.once(_calls_of, run_id)]
+        calls = [call for call in made if not model or not call.models or model in call.models]
         end, works = spoken.get(run_id, -1), all(call.is_answered for call in calls)
         if end < 0 or not works:  # an attachment can have come by steering, after the last reply
             end = max(end, places.get(await earlier.once(_last_id_of, run_id), -1))
         if not 0 <= end < newest:
             continue  # a retry gets the prompt of the run that has failed
-        runs.append((calls, end))
+        runs.append((made, calls, end))
         names = [file.name for file in verdicts.files if file.at <= end]
         if not names or (works and any(call.names == names for call in calls)):
             break
-    for calls, end in reversed(runs):
-        verdicts.judge(calls, end)
+    for run in reversed(runs):
+        verdicts.judge(*run)
 
 
 async def _calls_of(earlier: EarlierRecords, run_id: str) -> list[Call]:
     """Returns the model calls of a run that were answered or refused."""
-    calls, others = list[Call](), list[Call]()
+    calls, others, has_failed = list[Call](), list[Call](), False
     async for record in earlier.of(run_id):
+        has_failed |= "failure" in record
         if _MODEL_STEP.search(str(record.get("step"))):
             calls.append(call_of(record))
         elif cause := record.get("failure") or record.get("cause"):
             others.append(call_of({"error": "", "cause": cause})._replace(is_other=True))
+    # A model that has answered keeps its attachments, unless another one has failed the run with them.
+    served = {call.models[0] for call in calls if call.models and call.is_answered and not has_failed}
+    for call in calls:
+        call.models[1:] = [model for model in call.models[1:] if model not in served]
     if all(call.is_answered for call in calls):
-        calls += [call for call in others if call.blames == "attachment"]
+        calls += [call for call in others if call.status in REFUSALS and call.blames == "attachment"]
     return [call for call in calls if call.is_answered or call.blames]
 
 

@@ -1,4 +1,4 @@
-"""Decides from the model calls of earlier runs which attachments a provider has rejected.
+"""Decides from the model calls of earlier runs which attachments a model has rejected.
 
 1. Each refused prompt counts against its most likely attachments, and an answer clears the count. After one to four
    refusals, notes replace them. While the refusals go on, the next likely ones follow. So the thread gets free.
@@ -19,12 +19,14 @@ from ._events import Json
 MAX_NAMES = 32
 """A record names only the last attachments of its prompt."""
 
+REFUSALS = (400, 413, 415, 422)
+
 _MAX_UNLIKELY_FAILURES = 3
 _ANSWERS_BEFORE_LAST_TRY = 2
 # What a library says about an attachment that it cannot send. It then makes no request, so there is no status.
 _UNSUPPORTED = re.compile("unsupported|not support|only .{1,80} supported", re.IGNORECASE)
 _BLAMED = {  # the first match counts
-    "": r"api.?key (not|exp)|credit balance|schema for|\btools[.\[]\d|tool_result\.|model_not_found|_tokens is",
+    "": r"api.?key (not|exp)|credit balance|schema for|\btools[.\[]\d|tool_result\.|_tokens is",
     "unknown": "timeout while|timed out",  # OpenAI and Gemini answer 400 if a good link is slow
     "attachment": (
         r"(?<![\w/-])(invalid_|input_)?"
@@ -41,6 +43,8 @@ class Call(NamedTuple):
     """How a model call has ended."""
 
     names: list[str] | None  # of its attachments. Records of earlier versions have none
+    models: list[str]  # for which it counts, first the one that was asked. Without any, it counts for all
+    status: int | None
     blames: str  # a key of _BLAMED
     text: str
     reason: str  # the text without numbers and ids
@@ -65,10 +69,11 @@ class File:
     name: str
     sent_as: str = ""  # its name in the last prompt. A host can have converted it
     failures: int = 0
+    is_readable: bool = False  # for any model
     is_answered: bool = False  # by any call
     is_accepted: bool = False  # by the last call of a run
     is_last_try: bool = False
-    was_rejected: bool = False
+    was_rejected: bool = False  # perhaps only by another model
     rejection: _Rejection | None = None
 
     @property
@@ -92,7 +97,7 @@ def call_of(record: Json) -> Call:
     mark = _object(value[0] if isinstance(value, list) else value)  # a list has the chunks of TanStack AI
     otherwise = "size" if status == 413 else "unknown"
     blames = next((what for what, words in _BLAMED.items() if re.search(words, text, re.I | re.A)), otherwise)
-    is_refusal = status in (400, 413, 415, 422) or (status in (403, 404) and blames == "attachment")
+    is_refusal = status in REFUSALS or (status in (403, 404) and blames == "attachment")
     if cause.get("name") == "AI_DownloadError":  # it has the mark of the call before
         is_final = status in (400, 401, 403, 404, 410) or re.search("not allowed|exceed", text)
         mark, blames = {}, "attachment" if is_final else "setting"
@@ -100,7 +105,8 @@ def call_of(record: Json) -> Call:
         blames = ""
     names = [] if mark.get("textOnly") else mark.get("attachments")
     reason, is_answered = re.sub(r"\b\w*\d\w*", "", text), "error" not in record and not record.get("interrupted")
-    return Call([*map(str, names)] if isinstance(names, list) else None, blames, text, reason, is_answered)
+    names = [*map(str, names)] if isinstance(names, list) else None
+    return Call(names, mark.get("promptFor", []), status, blames, text, reason, is_answered)
 
 
 def _object(value: object) -> Json:
@@ -114,17 +120,19 @@ class Verdicts:
         self._messages, self.files = messages, files
         self._unrelated: set[str] = set()  # the reasons for which prompts without attachments fail
 
-    def judge(self, calls: list[Call], end: int) -> None:
-        """Takes the calls of the next run. `end` is the place of its last message."""
+    def judge(self, made: list[Call], calls: list[Call], end: int) -> None:
+        """Takes the calls of the next run, those that count for the model, and the place of its last message."""
         turn = next((at for at in range(end, -1, -1) if self._messages[at]["role"] == "user"), -1)
         files = [file for file in self.files if file.at <= end]
         sent = [file for file in files if not file.rejection or file.rejection.turn == turn]  # a retry has it again
-        has, failed = _matcher_of(calls, sent), list[tuple[File, Call]]()
+        has, failed = _matcher_of(made, sent), list[tuple[File, Call]]()
         for file in sent:
             has_reply = self._has_reply(file.at, end)
             own = [one for one in calls if has(one, file) and not (one.is_other and has_reply)]
             refusal = next((one for one in reversed(own[-1:] if has_reply else own) if one.blames), None)
             is_answered = any(one.is_answered for one in own)
+            file.is_readable |= any(one.is_answered and has(one, file) for one in made)
+            file.was_rejected |= any(one.blames and one not in calls for one in made)
             file.is_answered |= is_answered
             if refusal and not (is_answered and file.is_accepted and refusal.blames != "attachment"):
                 failed.append((file, refusal))
@@ -140,7 +148,7 @@ class Verdicts:
             File.is_quoted,
             lambda file, call: file.link and re.search("download|fetch|expired|not (exist|found)", call.text, re.I),
             lambda file, _: not file.is_accepted,
-            lambda file, _: not file.is_answered,
+            lambda file, _: not file.is_readable,
             self._is_at_named_place,
         ]
         for sign in signs:

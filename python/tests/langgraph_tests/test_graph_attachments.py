@@ -17,7 +17,7 @@ from stage import Stage
 
 def model_of(thread: Thread) -> ChatOpenAI:
     http = httpx.AsyncClient(transport=thread.transport)
-    return ChatOpenAI(model="m", api_key="none", base_url="http://127.0.0.1/v1", http_async_client=http)
+    return ChatOpenAI(model=thread.model, api_key="none", base_url="http://127.0.0.1/v1", http_async_client=http)
 
 
 class WithoutIds(TypedDict):
@@ -28,9 +28,10 @@ class WithoutIds(TypedDict):
     ("case", "schema"), [*((case, MessagesState) for case in CASES), ("the prompt without it fails alike", WithoutIds)]
 )
 async def test_threads(stage: Stage, case: str, schema: Any) -> None:
-    model = model_of(thread := Thread(stage))
+    thread, names_model = Thread(stage), any("model" in turn for turn in CASES[case])
 
     async def ask(state: Any) -> Any:
+        model = model_of(thread)
         try:
             return {"messages": [await model.ainvoke(state["messages"])]}
         except openai.BadRequestError:
@@ -40,7 +41,7 @@ async def test_threads(stage: Stage, case: str, schema: Any) -> None:
             return {"messages": [await model.ainvoke([{"role": "user", "content": [image]}])]}
 
     graph = StateGraph(schema).add_node("ask", ask).add_edge(START, "ask").compile()
-    await thread.play(case, lambda run: invoke(run, graph))
+    await thread.play(case, lambda run: invoke(run, graph, model=thread.model if names_model else None))
 
 
 async def test_steering(stage: Stage) -> None:

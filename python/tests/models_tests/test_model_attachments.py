@@ -7,7 +7,7 @@ import httpx
 import openai
 import pytest
 
-from attachments import CASES, Thread, url_of
+from attachments import CASES, Thread, url_of, with_images
 from runlog.models import DurableTransport, history_for
 from stage import Stage, question
 
@@ -23,7 +23,7 @@ async def test_threads(stage: Stage, case: str) -> None:
 
     async def agent(run: Any) -> None:
         try:
-            await chat.create(model="m", **await history_for(run, "openai"))
+            await chat.create(model=thread.model, **await history_for(run, "openai", model=thread.model))
         except openai.BadRequestError:
             if "fallback" not in thread.turn:
                 raise
@@ -47,3 +47,46 @@ async def test_a_text_file(stage: Stage, format: Any, caplog: pytest.LogCaptureF
         )
     assert thread.prompts == ["GOOD", "GOOD BAAD", "GOOD note GOOD", "GOOD note GOOD"]
     assert caplog.text.count("leaves out") == 1
+
+
+@pytest.mark.parametrize("step", ["load", "model"])  # the second is the record of a model call without a name
+@pytest.mark.parametrize("status", [400, 413, 415, 422, 403, 404, None])
+async def test_the_failure_of_a_step(stage: Stage, step: str, status: int | None) -> None:
+    class StoreError(Exception):
+        status_code = status
+
+    async def load(_: Any) -> None:
+        raise StoreError("Unsupported document")
+
+    await stage.turn(lambda run: run.step(step, load), with_images("GOOD"), "failed")
+    history = (await stage.turn(lambda run: history_for(run, "openai", model="m"))).result
+    assert ("GOOD" in str(history)) == (step == "load" and status in (403, 404, None))
+
+
+@pytest.mark.parametrize(
+    ("asked", "named", "failures", "wanted"),
+    [
+        (["blind", "m"], ["blind", "m"], 0, ["note", "GOOD"]),
+        (["blind"], [None], 1, ["note"]),
+        (["blind"], ["m"], 1, ["note"]),
+        (["blind", "m"], [None, None], 0, ["GOOD", "GOOD"]),
+        (["blind", "m"], ["blind", "blind"], 0, ["GOOD", "GOOD"]),
+        (["m", "blind"], ["m", "m"], 0, ["GOOD", "GOOD"]),
+        (["m", "blind"], ["m", "m"], 2, ["note", "note"]),
+    ],
+)
+async def test_a_model_reads_no_images(stage: Stage, asked: Any, named: Any, failures: int, wanted: Any) -> None:
+    chat = chat_of(thread := Thread(stage))
+
+    async def agent(run: Any) -> None:
+        thread.prompts = []
+        for model, name in zip(asked, named, strict=True):
+            try:
+                await chat.create(model=model, **await history_for(run, "openai", model=name))
+            except openai.BadRequestError:
+                if failures:
+                    raise
+
+    for turn, images in enumerate(["GOOD", "", ""]):
+        await stage.turn(agent, with_images(images), "failed" if turn < failures else "completed")
+    assert thread.prompts == wanted

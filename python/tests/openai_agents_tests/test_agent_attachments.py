@@ -17,7 +17,7 @@ set_tracing_disabled(True)
 def desk_of(thread: Thread) -> Agent[Any]:
     http = httpx.AsyncClient(transport=thread.transport)
     client = openai.AsyncOpenAI(api_key="none", base_url="http://127.0.0.1/v1", http_client=http)
-    return Agent("desk", model=OpenAIChatCompletionsModel("m", client), tools=[function_tool(thread.look)])
+    return Agent("desk", model=OpenAIChatCompletionsModel(thread.model, client), tools=[function_tool(thread.look)])
 
 
 def item_of(role: str, content: Any, convert: Any = url_of) -> Any:
@@ -29,9 +29,10 @@ def item_of(role: str, content: Any, convert: Any = url_of) -> Any:
 @pytest.mark.parametrize("has_own_input", [False, True])
 @pytest.mark.parametrize("case", CASES)
 async def test_threads(stage: Stage, case: str, has_own_input: bool) -> None:
-    desk = desk_of(thread := Thread(stage))
+    thread = Thread(stage)
 
     async def agent(run: Any) -> None:
+        desk = desk_of(thread)
         own = [item_of(one["role"], one["content"]) for one in run.messages]
         try:
             await (invoke(run, desk, input=own) if has_own_input else invoke(run, desk))

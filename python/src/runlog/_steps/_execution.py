@@ -44,6 +44,8 @@ class Execution:
         """For each tool call of the run, whether it has a result."""
         self.begun_calls: set[str] = set()
         """The calls whose tools this host has begun."""
+        self.expected_models: set[str] = set()
+        """The models that the run has made histories for."""
         self.integrations: dict[type, Any] = {}
         """What an integration keeps for the whole run."""
         self.result_is_stored = hold.is_child

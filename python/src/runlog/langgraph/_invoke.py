@@ -63,6 +63,7 @@ async def invoke(
     config: RunnableConfig | None = None,
     *,
     context: Any = None,
+    model: str | None = None,
     steer: bool = False,
     allow_untrusted_instructions: bool = False,
     approvals_need: Literal["write"] | None = None,
@@ -78,6 +79,8 @@ async def invoke(
     has sent, unless `allow_untrusted_instructions` is set. With `approvals_need`, only a credential that may write to
     the thread can answer an `interrupt()`. After `tool_timeout`, a call of `durable_tools` gets a ToolMessage with the
     status `error`, and the graph goes on.
+
+    Notes replace the attachments that a model has rejected. With the name of a `model`, only its refusals count.
 
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
     settings of each model call. Equal ones are stored once in a run.
@@ -106,7 +109,7 @@ async def invoke(
         invocation = _Invocation(
             run, store, graph, config, name, late, usage, has_cache=has_cache, needs=needs, timeout=timeout
         )
-        state = await invocation.run(input, _coerced(context, graph.context_schema))
+        state = await invocation.run(input, _coerced(context, graph.context_schema), model)
     finally:
         store.invoking = False
     run._execution.return_as(state, lambda: result_for_caller(state))
@@ -163,8 +166,8 @@ class _Invocation:
         self._graph = graph.copy({"checkpointer": self._saver})
         self._config = merge_configs(config, {"configurable": {"thread_id": run._execution.hold.thread_id}})
 
-    async def run(self, input: Any, context: Any) -> dict[str, Any]:
-        self._saver.rejected = Rejected(await read_rejected(self._store.execution, self._run.messages))
+    async def run(self, input: Any, context: Any, model: str | None) -> dict[str, Any]:
+        self._saver.rejected = Rejected(await read_rejected(self._store.execution, self._run.messages, model))
         try:
             return await self._run_graph(input, context)
         finally:

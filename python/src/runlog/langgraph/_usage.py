@@ -48,12 +48,13 @@ class Usage(BaseCallbackHandler):
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         name = f"{_STEP}#{next(self._numbers)}"
         asked = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
-        mark = mark_of(self._execution, asked)
-        self._calls[run_id] = _Call(name, details.get("metadata") or {}, time.monotonic(), mark)
+        settings = details.get("metadata") or {}
+        mark = mark_of(self._execution, asked, settings.get("ls_model_name"))
+        self._calls[run_id] = _Call(name, settings, time.monotonic(), mark)
         self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))
         if self._stores_instructions:
             system = [one.content for one in messages[0] if _is_instruction(one)]
-            request = {"model": self._calls[run_id].settings.get("ls_model_name")}
+            request = {"model": settings.get("ls_model_name")}
             request |= {**(details.get("invocation_params") or {}), "system": system}
             self._execution.store_instructions(name, request)
 

@@ -35,7 +35,7 @@ async def history_for(
     - `anthropic`: `messages`, and `system` if the conversation has instructions.
     - `gemini`: `contents`, and a `config` with `system_instruction` if the conversation has instructions.
 
-    Each call of a tool has a result. A note replaces an attachment that a provider has rejected in an earlier run.
+    Each call of a tool has a result. A note replaces an attachment that `model` has rejected, or without it any model.
     With `max_chars`, the oldest messages are left out. An answer without text and calls always is.
 
     The calls of earlier runs have the results that this run has given them so far. `max_chars` does not count those.
@@ -60,7 +60,7 @@ async def history_for(
     export = "anthropic" if format == "anthropic" else "openai"
     envelope = await run._on_host(_read_export(run._execution, export, max_chars))
     messages: list[Json] = envelope["messages"]
-    if rejected := await run._on_host(read_rejected(run._execution, run.messages)):
+    if rejected := await run._on_host(read_rejected(run._execution, run.messages, model)):
         messages = rejected.with_notes(messages, is_export=True)
     history, form = _in_form(format, messages, envelope.get("system")), PROMPT_FORMS[format]
     if model:

@@ -95,7 +95,7 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         attempt = step._work
         attempt.is_model_call = True
         prompt = request.body.get("messages") or request.body.get("input") or request.body.get("contents")
-        attempt.mark = mark_of(execution, prompt) or {"textOnly": True}
+        attempt.mark = mark_of(execution, prompt, request.model) or {"textOnly": True}
         if settings.stores_instructions:
             execution.store_instructions(attempt.name, {"model": request.model, **request.body})
         origin = {} if is_silent else {"model": request.model, "messageId": attempt.text.id}

@@ -31,6 +31,7 @@ from ._layout import stored_items
 from ._model import DurableModel
 from ._private import current_agent
 from ._refusals import check_run, checked_names
+from ._stream import name_of_model
 
 
 async def invoke(
@@ -75,16 +76,17 @@ async def invoke(
     copies.agent(agent)  # checks it, and the agents to which it hands off
 
     messages = run.messages if allow_untrusted_instructions else without_untrusted(run.messages)
+    first = _named(agent, last_handoff(messages), agent) if start_with_last_agent else agent
+    model = name_of_model(config.model or first.model)
 
     async def history() -> list[Any]:
         with_ids = config.reasoning_item_id_policy != "omit"
-        accepted = (await read_rejected(run._execution, messages)).with_notes(messages)
+        accepted = (await read_rejected(run._execution, messages, model)).with_notes(messages)
         return input_items(accepted, await stored_items(run._execution, messages), reasoning_ids=with_ids)
 
-    input = await _with_notes(run, options.pop("input")) if "input" in options else await history()
+    input = await _with_notes(run, options.pop("input"), model) if "input" in options else await history()
     if isinstance(input, list) and not allow_untrusted_instructions:  # the host can pass `run.messages` on
         input = without_untrusted(input)
-    first = _named(agent, last_handoff(messages), agent) if start_with_last_agent else agent
 
     late = LateMessages(invocation, run.messages, steer=steer)
     late.guardrails = [*first.input_guardrails, *(config.input_guardrails or ())]
@@ -110,11 +112,12 @@ async def invoke(
     return result
 
 
-async def _with_notes(run: Run[Any], input: Any) -> Any:
+async def _with_notes(run: Run[Any], input: Any, model: str) -> Any:
     """The host can have made its own input from `run.messages`, with attachments that a provider has rejected."""
     if not isinstance(input, list) or not any(map(attachments_of, input)):
         return input
-    return (await read_rejected(run._execution, run.messages)).with_notes(input, LEFT_OUT | {"type": "input_text"})
+    rejected = await read_rejected(run._execution, run.messages, model)
+    return rejected.with_notes(input, LEFT_OUT | {"type": "input_text"})
 
 
 def _check_options(options: dict[str, Any]) -> None:

@@ -19,7 +19,7 @@ from ._display import Display
 from ._invocation import Invocation, for_the_sdk
 from ._layout import order_of_results
 from ._private import MODEL_HOOKS
-from ._stream import Stream, usage_of_model
+from ._stream import Stream, name_of_model, usage_of_model
 
 Ask = Callable[[Stream], Coroutine[Any, Any, Json]]
 """Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""
@@ -40,7 +40,8 @@ async def model_step(invocation: Invocation, model: Model, request: Request, ask
         step._work.is_model_call = True
         if invocation.caller.stores_instructions:
             execution.store_instructions(step._work.name, _members_of(model, request))
-        step._work.mark = mark_of(execution, request[0][1] if len(request[0]) > 1 else request[1].get("input"))
+        prompt = request[0][1] if len(request[0]) > 1 else request[1].get("input")
+        step._work.mark = mark_of(execution, prompt, name_of_model(model))
         made.append(stream := Stream(model))
         try:
             return await in_loop(caller, ask(stream)) | step._work.mark
@@ -74,9 +75,9 @@ def _members_of(model: Model, request: Request) -> Json:
     names = ("system_instructions", "input", "model_settings", "tools", "output_schema", "handoffs")
     given = dict(zip(names, request[0], strict=False)) | request[1]
     tools = [*(tool.name for tool in given["tools"]), *(handoff.tool_name for handoff in given["handoffs"])]
-    settings, schema, name = vars(given["model_settings"]), given["output_schema"], getattr(model, "model", None)
+    settings, schema = vars(given["model_settings"]), given["output_schema"]
     return {
-        "model": name if isinstance(name, str) else None,
+        "model": name_of_model(model) or None,
         **settings,
         **(settings.get("extra_args") or {}),
         "response_format": schema and schema.name(),

@@ -18,7 +18,7 @@ class Stream:
     """Collects the answer from the events of a model."""
 
     def __init__(self, model: Model) -> None:
-        self._name = name if isinstance(name := getattr(model, "model", None), str) else ""
+        self._name = name_of_model(model)
         self.usage = usage_of_model(self._name, {})
         """The model and its tokens, as far as they are known. A call that fails can have some."""
         self.end: Any = None
@@ -72,6 +72,11 @@ class Stream:
             self._awaits_last_chunk = True
         elif any(one.finish_reason for one in chunk.choices) if chunk.choices else getattr(chunk, "usage", None):
             self._awaits_last_chunk = False
+
+
+def name_of_model(model: Model | str | None) -> str:
+    """Returns an empty text if the model does not tell its name."""
+    return name if isinstance(name := getattr(model, "model", model), str) else ""
 
 
 def usage_of_model(model: str, tokens: Json) -> Json:
