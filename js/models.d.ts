@@ -49,11 +49,12 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
 
 /**
  * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the model knows.
- * The call is found by its id if the library passes one, as in `charge(args, { toolCallId })`, or else by the name and the arguments.
+ * Pass the id of the call, as in `charge(args, { toolCallId })`, unless your library does. Otherwise the arguments must show the call.
+ * If different calls fit equally well, or none shares a value with them, the tool is a step of its own. Its calls then get the results
+ * that the next request to a model has for them.
  * After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need the id. The tool
  * throws `not_approved` if that call has a question, and this run lacks the approval.
- * If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. If the tools still
- * cannot tell the calls apart, the run fails with `ambiguous_call`.
+ * If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin.
  * `fn` gets the library's further arguments after the step. The result passes through JSON, and an error becomes a `StepFailed`.
  *
  * @example

@@ -294,15 +294,13 @@ describe("a tool", { concurrency: true }, () => {
     assert.deepEqual(resultsOf(run), { call_1_0: "a", call_1_1: "b", call_1_2: "c" });
   });
 
-  it("fails the run if it cannot tell the calls of two answers apart", async (t) => {
-    t.mock.method(console, "error", () => {});
+  it("gives no call its result if it cannot tell the calls of two answers apart", async () => {
     let charged = 0;
-    const charge = durableTool("charge", () => ++charged), run = await play(async () => {
+    const charge = durableTool("charge", () => ++charged), run = await deploy(async () => {
       for (const note of ["a", "b"]) await ask(mock.script(calling({ euros: 5, note })), note);
-      await charge({ euros: 5 });
-      await charge({ euros: 5 }).catch(() => {});
+      return `${await charge({ euros: 5 })} ${await charge({ euros: 5 })}`;
     });
-    assert.deepEqual([run.status, run.error.code, charged], ["failed", "ambiguous_call", 1]);
+    assert.deepEqual([run.result, resultsOf(run), charged], ["1 2", {}, 2]);
   });
 
   it("gets its own call if a provider gives parallel answers one id", async () => {

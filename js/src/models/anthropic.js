@@ -18,7 +18,7 @@ export const anthropic = {
   accepts: (request) => Array.isArray(request.messages) && ("model" in request || "anthropic_version" in request),
   inputsOf: ({ messages }) => objectsIn(messages).filter(({ role }) => role === "user").flatMap(({ content }) => {
     /** @type {import("./format.js").Input[]} */
-    const results = objectsIn(content).filter(({ type }) => type === "tool_result").map((block) => ({ answers: block.tool_use_id }));
+    const results = objectsIn(content).filter(({ type }) => type === "tool_result").map((block) => ({ answers: block.tool_use_id, result: textIn(block.content), failed: block.is_error }));
     return results.length > 0 ? results : [{ asks: textIn(content) }];
   }),
   joiner: () => new EventJoiner(),

@@ -20,7 +20,7 @@ export const chat = {
   path: /\/chat\/completions$/,
   accepts: ({ messages }) => Array.isArray(messages),
   inputsOf: ({ messages }) => objectsIn(messages).filter(({ role }) => ["user", "tool", "function"].includes(role))
-    .map(({ role, content, tool_call_id }) => (role === "user" ? { asks: textIn(content) } : { answers: tool_call_id })),
+    .map(({ role, content, tool_call_id }) => (role === "user" ? { asks: textIn(content) } : { answers: tool_call_id, result: textIn(content) })),
   joiner: () => new ChunkJoiner(),
 
   *eventsOf([{ choices, usage, ...head }], request) {

@@ -9,7 +9,7 @@
  * @property {string} [signature] of Anthropic's thinking
  * @property {string} [redacted] the data of Anthropic's redacted thinking
  * @typedef {{ id?: string, name: string, args: string }} Call `args` is JSON, unless the model has failed to write that
- * @typedef {{ asks: string } | { answers: string | undefined }} Input a message of the user, or the result of a call
+ * @typedef {{ asks: string } | { answers: string | undefined, result: unknown, failed?: boolean }} Input a message of the user, or the result of a call
  *
  * @typedef {Object} Joiner joins the frames of one stream
  * @property {(frame: Json) => Piece[]} add

@@ -1,5 +1,5 @@
 // Google's Gemini API, also on Vertex AI. A stream is stored as one response.
-import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
+import { canonical, emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
 import { dataEvent } from "./sse.js";
 
 /**
@@ -16,11 +16,7 @@ export const gemini = {
   provider: "google",
   path: /:(streamG|g)enerateContent$/,
   accepts: (request) => "contents" in request,
-  inputsOf: ({ contents }) => objectsIn([contents].flat()).filter(({ role }) => role !== "model").flatMap(({ parts }) => {
-    /** @type {import("./format.js").Input[]} */
-    const results = objectsIn(parts).flatMap((part) => part.functionResponse ?? part.function_response ?? []).map(({ id }) => ({ answers: id }));
-    return results.length > 0 ? results : [{ asks: textIn([parts].flat()) }];
-  }),
+  inputsOf,
   joiner: () => new ChunkJoiner(),
   eventsOf: ([response]) => chunksOf(response).map(dataEvent),
   bodyOf: ([response]) => response,
@@ -34,6 +30,23 @@ export const gemini = {
     reasoningTokens: usage?.thoughtsTokenCount, cachedInputTokens: usage?.cachedContentTokenCount,
   }),
 };
+
+/** @type {import("./format.js").Format["inputsOf"]} */
+function inputsOf(request) {
+  const contents = objectsIn([request.contents].flat());
+  const resultsIn = (/** @type {Json} */ { parts }) => objectsIn(parts).flatMap((part) => part.functionResponse ?? part.function_response ?? []);
+  const calls = contents.flatMap(({ parts }) => objectsIn(parts)).flatMap((part) => part.functionCall ?? part.function_call ?? []), all = contents.flatMap(resultsIn);
+  return contents.filter(({ role }) => role !== "model").flatMap((content) => {
+    /** @type {import("./format.js").Input[]} */
+    const results = resultsIn(content).map(({ id, name, response }, at, { length }) => {
+      // Results without ids have the order of their calls. An older one could be for an equal call of another run.
+      const call = content === contents.at(-1) && calls.length === all.length ? calls.at(at - length) : undefined;
+      const wrapped = Object.keys(response ?? {}).length === 1 ? (response.output ?? response.result) : undefined;
+      return { answers: id || (call && canonical([name, call.args ?? {}])), result: wrapped ?? response };
+    });
+    return results.length > 0 ? results : [{ asks: textIn([content.parts].flat()) }];
+  });
+}
 
 /** @param {Json | undefined} candidate */
 const partsOf = (candidate) => objectsIn(candidate?.content?.parts);

@@ -8,11 +8,13 @@ import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from
 import { anthropic } from "./anthropic.js";
 import { earlierCallsOf } from "./earlier-calls.js";
 import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, tooLate, unanswered } from "./failure.js";
+import { parsed } from "./format.js";
 import { digestsOf, namesIn } from "./names.js";
+import { pairingOf } from "./pairing.js";
 import { withoutKeys } from "./request.js";
 import { Speaker } from "./speaker.js";
 import { continueThread, expectStale, setupIn, signedIn } from "./thinking.js";
-import { expectCalls, forgetCalls, isInTool, unansweredIn } from "./tools.js";
+import { closeCalls, expectCalls, isInTool } from "./tools.js";
 
 /**
  * @typedef {import("./answer.js").Answer} Answer
@@ -81,7 +83,7 @@ export class ModelCall {
   /** @returns {Promise<Answer>} */
   async #step() {
     const scope = this.#scope, { format, body, streams } = this.#request, { attempts, delayMs } = this.#settings;
-    forgetCalls(scope, format.inputsOf(body));
+    const results = closeCalls({ steps: this.#steps, scope }, format.inputsOf(body));
     const [own, setup] = await Promise.all([digestsOf(this.#request), format === anthropic ? setupIn(scope, body) : undefined, scope.ready()]);
     this.#setup = setup;
     const retry = { attempts, delayMs, when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient };
@@ -92,16 +94,17 @@ export class ModelCall {
       letGo();
       return new Promise((resolve, reject) => {
         const onAbandoned = () => this.#isJob && reject(new Error("runlog: the step or the agent around this request has ended"));
-        scope.step(name, (attempt) => this.#ask(attempt), { retry, streams, recall: withTexts, hurriesWith: this.#unwanted.signal, onAbandoned }).then(resolve, reject);
+        scope.step(name, (attempt) => this.#ask(attempt, results), { retry, streams, recall: withTexts, hurriesWith: this.#unwanted.signal, onAbandoned }).then(resolve, reject);
       });
     });
   }
 
-  /** @param {import("../steps/attempt.js").Attempt} attempt */
-  async #ask(attempt) {
+  /** @param {import("../steps/attempt.js").Attempt} attempt @param {object[]} results that tools owe */
+  async #ask(attempt, results) {
     const request = this.#request, { timeoutMs } = this.#settings, stop = new AbortController();
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => follow(stop, signal));
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
+    for (const result of results.splice(0)) this.#steps.stream(result); // the log drops one that it has
     attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents, request.model, this.#steps.expectedModels);
     try {
       const speaker = this.#isSilent ? undefined : new Speaker(attempt), { model } = request;
@@ -110,7 +113,7 @@ export class ModelCall {
       const response = await this.#send(stop.signal);
       if (!response.ok) throw await refusalOf(response);
       if (isEventStream(request, response)) this.#open(keptHeaders(response));
-      const answer = await readAnswer(request, response, attempt.step, speaker, speaker && unansweredIn(this.#steps), () => earlierCallsOf(this.#steps));
+      const answer = await readAnswer(request, response, attempt.step, speaker, speaker && pairingOf(this.#steps).unanswered, () => earlierCallsOf(this.#steps));
       if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
       if (request.format === anthropic) speaker?.sign(await signedIn(this.#scope, request.body, bodyOf(request, answer)));
       if (speaker) Object.assign(answer, { model, messageId: attempt.id });
@@ -137,9 +140,9 @@ export class ModelCall {
 
   /** @param {Answer} answer */
   async #deliver(answer) {
-    const calls = callsIn(this.#request, answer);
-    if (!this.#isSilent) for (const { id } of calls) unansweredIn(this.#steps).add(id);
-    await expectCalls(this.#scope, calls, this.#isSilent).finally(this.#scope.keepRun());
+    const calls = callsIn(this.#request, answer).map((call) => ({ ...call, args: parsed(call.args), isSilent: this.#isSilent }));
+    for (const call of calls) pairingOf(this.#steps).add(call);
+    await expectCalls(this.#scope, calls).finally(this.#scope.keepRun());
     if (this.#setup) continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer), answer.signedWith ?? this.#setup);
     if (answer.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, answer));
     const body = rebuilt(this.#request, answer);

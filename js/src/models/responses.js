@@ -29,7 +29,7 @@ export const responses = {
   path: /\/responses$/,
   accepts: (request) => "model" in request || "input" in request || "prompt" in request,
   inputsOf: ({ input }) => (typeof input === "string" ? [{ asks: input }] : objectsIn(input).filter(({ role, type }) => role === "user" || /_output$/.test(type))
-    .map(({ role, content, call_id }) => (role === "user" ? { asks: textIn(content) } : { answers: call_id }))),
+    .map(({ role, content, call_id, output }) => (role === "user" ? { asks: textIn(content) } : { answers: call_id, result: textIn(output) }))),
   echoes: ["instructions", "tools", "tool_choice", "text", "prompt", "metadata", "user", "safety_identifier", "prompt_cache_key", "input"],
   joiner: () => new EventJoiner(),
 

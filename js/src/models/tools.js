@@ -13,19 +13,21 @@ import { earlierCallsOf, unansweredQuestionAbout } from "./earlier-calls.js";
 import { failRun } from "./failure.js";
 import { canonical, parsed } from "./format.js";
 import { warnOutsideRuns } from "./owner.js";
+import { pairingOf } from "./pairing.js";
 
 /**
  * @typedef {import("../steps/scope.js").Scope} Scope
  * @typedef {NonNullable<ReturnType<typeof callerOf>>} Caller
  * @typedef {import("./earlier-calls.js").EarlierCall} EarlierCall
- * @typedef {Object} Expected a call whose tool has not begun
+ * @typedef {Object} Call
  * @property {string} id in the conversation
  * @property {string} [sentId] the id that the library knows
  * @property {string} name
  * @property {unknown} args
- * @property {{ at: number }} answer with the time at which the library has got it
- * @property {boolean} isSilent
- * @property {boolean} [isDoubtful] a tool that fitted it has taken the call of another answer
+ * @property {boolean} isSilent whether the conversation lacks it
+ * @typedef {Call & { answer: { at: number, calls: Call[] }, mayHaveRun?: boolean }} Expected a call that no tool has taken. `at`: when the library has got it
+ * @typedef {{ name: string, args: unknown, id?: string, ownStep: string }} Use one call of a tool's function. `ownStep` answers no call
+ * @typedef {{ callId: string } | { step: string }} Choice the call whose result a use stores, or else the name of its step
  */
 
 /** How long the tools of an answer have to begin, before the library gets another answer with an equal call. */
@@ -33,16 +35,6 @@ const headStartMs = 3000;
 
 /** The names of all durable tools. Nothing waits for the calls of other tools. @type {Set<string>} */
 const durableNames = new Set();
-
-/** For each run, the ids of its calls without a result. The log would take another call with such an id for the same one. @type {WeakMap<object, Set<string>>} */
-const runs = new WeakMap();
-
-/** @param {object} steps */
-export function unansweredIn(steps) {
-  const ids = runs.get(steps) ?? new Set();
-  runs.set(steps, ids);
-  return ids;
-}
 
 /**
  * The calls of each scope, those of the newest answer first. Other scopes do not see them, because a new host skips finished steps, and
@@ -61,11 +53,10 @@ function callsOf(scope) {
  * expectCalls takes the calls of an answer, and resolves when the library may get that. The tools of parallel agents could not tell
  * equal calls apart, so the earlier one must begin first.
  * @param {Scope} scope
- * @param {ReturnType<typeof import("./answer.js").callsIn>} made
- * @param {boolean} isSilent whether the conversation lacks them
+ * @param {Call[]} made
  */
-export async function expectCalls(scope, made, isSilent) {
-  const calls = callsOf(scope), answer = { at: 0 }, own = made.map((call) => ({ ...call, args: parsed(call.args), answer, isSilent }));
+export async function expectCalls(scope, made) {
+  const calls = callsOf(scope), answer = { at: 0, calls: made }, own = made.map((call) => ({ ...call, answer }));
   const isAhead = (/** @type {Expected} */ other) => durableNames.has(other.name) && performance.now() < other.answer.at + headStartMs
     && own.some(({ name, args }) => name === other.name && canonical(args) === canonical(other.args));
   while (calls.expected.some(isAhead) && !scope.isStopped) await pause(5);
@@ -74,13 +65,15 @@ export async function expectCalls(scope, made, isSilent) {
 }
 
 /**
- * forgetCalls drops the calls that the library has answered without a durable tool, for example because of invalid arguments.
- * @param {Scope} scope
- * @param {import("./format.js").Input[]} inputs of a request
+ * closeCalls drops the calls that a request answers. It returns the events for the results that unsure tools owe.
+ * @param {Caller} caller
+ * @param {import("./format.js").Input[]} inputs
  */
-export function forgetCalls(scope, inputs) {
-  const calls = callsOf(scope), answered = new Set(inputs.flatMap((input) => ("answers" in input ? [input.answers] : [])));
-  calls.expected = calls.expected.filter(({ id }) => !answered.has(id));
+export function closeCalls({ steps, scope }, inputs) {
+  const results = new Map(inputs.filter((input) => "answers" in input).map((input) => [input.answers, input]));
+  const calls = callsOf(scope), owed = pairingOf(steps).take(results).filter(({ toolCallId }) => !steps.toolPlaces.has(toolCallId));
+  calls.expected = calls.expected.filter(({ id }) => !results.has(id) && !owed.some(({ toolCallId }) => toolCallId === id));
+  return owed;
 }
 
 /** @param {Scope} scope */
@@ -96,42 +89,63 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
     if (!caller) warnOutsideRuns("a durable tool");
     if (!caller) return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal });
     const runner = caller.scope.forUsers(), id = context.map(idIn).find((found) => typeof found === "string");
+    const use = { name, args, id, ownStep: `call:${name}:${(await digest(canonical(args))).slice(0, 8)}` };
     const isOwn = id === undefined || caller.steps.hasCall(id) || callsOf(caller.scope).expected.some(({ sentId }) => sentId === id);
-    const call = (isOwn ? undefined : await takeEarlierById(caller, id, await ownStepOf(name, args))) ?? takeCall(caller, name, args, id) ?? (await takeEarlierByArguments(caller, name, args));
-    if (call && !call.isSilent) return runner.tool(call.id, work, options).finally(() => unansweredIn(caller.steps).delete(call.id));
-    return runner.step(call ? `call:${call.id}` : await ownStepOf(name, args), work, options).catch(asToolResult);
+    const choice = (isOwn ? undefined : await takeEarlierById(caller, id, use)) ?? takeCall(caller, use) ?? (await takeEarlierByArguments(caller, use)) ?? { step: use.ownStep };
+    if ("step" in choice) return runner.step(choice.step, work, options).catch(asToolResult);
+    return runner.tool(choice.callId, work, options).finally(() => pairingOf(caller.steps).unanswered.delete(choice.callId));
   };
 };
 
-/** ownStepOf names the step of a tool that answers no call. @param {string} name @param {unknown} args */
-const ownStepOf = async (name, args) => `call:${name}:${(await digest(canonical(args))).slice(0, 8)}`;
+/** @param {Scope} scope @param {string} step */
+const isRecorded = (scope, step) => scope.past.attemptsOf(scope.nextName(step)) > 0;
+
+/** @param {Call} call */
+const stepOf = ({ id, isSilent }) => `${isSilent ? "call" : "tool"}:${id}`;
 
 /** idIn finds the id of the call in what a library passes beside the arguments. @param {any} context */
 const idIn = (context) => context?.toolCallId ?? context?.agent?.toolCallId ?? context?.toolCall?.callId ?? context?.toolCall?.id
   ?? context?.toolUse?.toolUseId ?? context?.toolUse?.id ?? context?.toolUseBlock?.id;
 
 /**
- * takeCall returns the call that a tool answers, if the model has made one.
+ * takeCall chooses among the calls of this run.
  * @param {Caller} caller
- * @param {string} name
- * @param {unknown} args
- * @param {string | undefined} id
+ * @param {Use} use
+ * @returns {Choice | undefined}
  */
-function takeCall({ steps, scope }, name, args, id) {
-  const calls = callsOf(scope);
-  // The model can have been called in another step.
-  const isElsewhere = id !== undefined && steps.hasCall(id) && !calls.begun.has(id) && !isInTool(scope);
+function takeCall({ steps, scope }, { name, args, id, ownStep }) {
+  const calls = callsOf(scope), named = calls.expected.filter((call) => call.name === name);
   const withId = calls.expected.filter(({ sentId }) => id !== undefined && sentId === id);
-  const fitting = withId.length > 1 ? withId.filter((expected) => expected.name === name) : withId;
-  /** @type {Pick<Expected, "id" | "sentId" | "isSilent" | "isDoubtful"> | undefined} */
-  const call = closest(fitting, args) ?? (isElsewhere ? { id, isSilent: false } : closest(calls.expected.filter((expected) => expected.name === name), args));
-  if (call?.isDoubtful) {
-    throw failRun(scope, "ambiguous_call", `Two answers of models have called ${name} with the same arguments, and the tools cannot tell the calls apart. Put each agent into a step with its own name.`);
+  const isElsewhere = id !== undefined && withId.length === 0 && steps.hasCall(id); // in another step, or taken
+  if (isElsewhere && !calls.begun.has(id) && !isInTool(scope)) withId.push({ id, name, args, isSilent: false, answer: { at: 0, calls: [] } });
+  const best = withId.length === 1 ? withId : bestFor(args, named.filter((call) => withId.length === 0 || withId.includes(call)));
+  if (best.length === 0) return undefined;
+  const call = best.find((one) => isRecorded(scope, stepOf(one))) ?? best.find(({ mayHaveRun }) => !mayHaveRun) ?? best[0];
+  if (steps.asksAbout(call.sentId || call.id)) throw notApproved(call.id, "pending");
+
+  const step = `${ownStep}:unsure`, isSure = withId.length === 1 || (!isElsewhere && showsCall(args, best));
+  const wasSure = isRecorded(scope, stepOf(call)), wasUnsure = isRecorded(scope, step); // the choice of an earlier host stays
+  if (wasSure === wasUnsure ? !isSure : wasUnsure) {
+    warnOnce(`the arguments of the tool ${name} do not show its call. Pass { toolCallId } after them`);
+    call.mayHaveRun = true;
+    pairingOf(steps).unsureTools.add(name);
+    return { step };
   }
-  if (call && steps.asksAbout(call.sentId || call.id)) throw notApproved(call.id, "pending");
   calls.expected = calls.expected.filter((expected) => expected !== call);
-  if (call) calls.begun.add(call.id);
-  return call;
+  calls.begun.add(call.id);
+  return call.isSilent ? { step: stepOf(call) } : { callId: call.id };
+}
+
+/**
+ * showsCall reports whether arguments leave no doubt. Taken calls compete, too, because a program can run a tool twice.
+ * @param {unknown} given
+ * @param {Expected[]} best
+ */
+function showsCall(given, [{ name, args, answer }, ...others]) {
+  const rivals = bestFor(given, answer.calls.filter((call) => call.name === name));
+  if (others.some((call) => call.answer !== answer) || rivals.some((call) => canonical(call.args) !== canonical(args))) return false;
+  const wanted = new Set(valuesIn(args)), values = valuesIn(parsed(canonical(argumentsOf(given))) ?? {});
+  return wanted.size === 0 || values.length === 0 || values.some((value) => wanted.has(value));
 }
 
 /** earlierCallsFor returns the calls of earlier runs that a tool can answer. @param {Caller} caller */
@@ -147,9 +161,9 @@ const isFree = ({ steps, scope }, { id }) => (steps.toolPlaces.get(id) ?? scope.
 /**
  * @param {Caller} caller
  * @param {string} sentId
- * @param {string} ownStep
+ * @param {Use} use
  */
-async function takeEarlierById(caller, sentId, ownStep) {
+async function takeEarlierById(caller, sentId, { ownStep }) {
   const calls = await earlierCallsFor(caller), id = (await shortIdOf(sentId)) ?? sentId, call = calls.find((one) => one.id === id || asSent(one.id) === id);
   if (call && !isFree(caller, call)) throw new RunlogError("invalid_event", `This run has called the tool of ${call.id} already. To try again, use the option retry.`);
   if (call) return takeEarlier(caller, call, ownStep);
@@ -160,16 +174,15 @@ async function takeEarlierById(caller, sentId, ownStep) {
 /**
  * takeEarlierByArguments needs all arguments of a call, because a program can also call a tool by itself.
  * @param {Caller} caller
- * @param {string} name
- * @param {unknown} given
+ * @param {Use} use
  */
-async function takeEarlierByArguments(caller, name, given) {
-  const [calls, ownStep] = await Promise.all([earlierCallsFor(caller), ownStepOf(name, given)]);
+async function takeEarlierByArguments(caller, { name, args: given, ownStep }) {
+  const calls = await earlierCallsFor(caller);
   const [call, ...others] = likeliest(calls.filter((one) => one.name === name && isFree(caller, one)), given);
   if (others.some(({ hasBegun }) => hasBegun !== call.hasBegun)) {
     throw failRun(caller.scope, "ambiguous_call", `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`);
   }
-  return call && takeEarlier(caller, call, ownStep);
+  return call && takeEarlier(caller, call, ownStep, others.some(({ args }) => canonical(args) !== canonical(call.args)));
 }
 
 /**
@@ -177,14 +190,16 @@ async function takeEarlierByArguments(caller, name, given) {
  * @param {Caller} caller
  * @param {EarlierCall} call
  * @param {string} ownStep commit 55acc7f4 has run the tool as this step, which must keep its key
+ * @param {boolean} [isTied] with a different call
  */
-function takeEarlier({ steps, scope }, { id, hasBegun, question = "approved" }, ownStep) {
-  const next = scope.nextName(ownStep);
-  if (!hasBegun && !steps.toolPlaces.has(id) && (scope.past.attemptsOf(next) > 0 || steps.earlier.step(next))) return undefined;
+function takeEarlier({ steps, scope }, { id, hasBegun, question = "approved" }, ownStep, isTied) {
+  const isNew = !hasBegun && !steps.toolPlaces.has(id);
+  if (isNew && (isRecorded(scope, ownStep) || steps.earlier.step(scope.nextName(ownStep)))) return undefined;
   if (!hasBegun && question !== "approved") throw notApproved(id, question);
+  if (isNew && isTied) return undefined;
   steps.toolPlaces.set(id, scope.prefix);
   callsOf(scope).begun.add(id);
-  return { id, isSilent: false };
+  return { callId: id };
 }
 
 /**
@@ -199,12 +214,11 @@ const notApproved = (id, state) => new RunlogError("not_approved", `The question
  * @param {unknown} given
  */
 function likeliest(calls, given) {
-  const valuesIn = (/** @type {unknown} */ args) => agreement(args, args);
-  const fitting = calls.filter(({ args }) => agreement(args, argumentsOf(given)) === valuesIn(args));
+  const fitting = calls.filter(({ args }) => agreement(args, argumentsOf(given)) === valuesIn(args).length);
   const groups = [
     fitting.filter(({ question }) => question === "approved"),
     fitting.filter(({ question, isDue, hasBegun }) => !question && (isDue || hasBegun)),
-    fitting.filter(({ question, args }) => question && question !== "closed" && (valuesIn(args) > 0 || valuesIn(argumentsOf(given) ?? {}) === 0)),
+    fitting.filter(({ question, args }) => question && question !== "closed" && (valuesIn(args).length > 0 || valuesIn(argumentsOf(given) ?? {}).length === 0)),
   ];
   const best = bestFor(given, groups.find(({ length }) => length > 0) ?? []);
   if (best.length === 0 && calls.some(({ question }) => question === "approved")) {
@@ -218,29 +232,17 @@ const argumentsOf = (given) => (typeof given === "string" ? (parsed(given) ?? gi
 
 /**
  * bestFor returns the calls whose arguments agree best. The schema of a tool can add, drop and change members.
- * @template {{ args: unknown }} Call
+ * @template {{ args: unknown }} T
  * @param {unknown} given
- * @param {Call[]} calls
+ * @param {T[]} calls
  */
 function bestFor(given, calls) {
   const args = argumentsOf(given), scores = calls.map((call) => (canonical(call.args) === canonical(args) ? Infinity : agreement(call.args, args)));
   return calls.filter((_, at) => scores[at] === Math.max(...scores));
 }
 
-/**
- * closest returns the best call. Among those of several answers it takes the newest. That is right if the library has dropped the
- * others, so no tool may take these later.
- * @param {Expected[]} calls
- * @param {unknown} given
- */
-function closest(calls, given) {
-  const best = bestFor(given, calls);
-  for (const call of best.filter(({ answer }) => answer !== best[0].answer)) {
-    call.isDoubtful = true;
-    warnOnce(`two answers of models have called ${call.name} with the same arguments, and the tool has taken the newer call. If agents work in parallel, put each into a step`, "a shared call");
-  }
-  return best.at(0);
-}
+/** @param {unknown} args @returns {string[]} */
+const valuesIn = (args) => (typeof args === "object" && args !== null ? Object.values(args).flatMap(valuesIn) : [String(args)]);
 
 /**
  * agreement counts the values that are equal and at the same place.

@@ -171,11 +171,10 @@ async def test_a_tool_does_not_guess_among_answers(
     async def agent(_: runlog.Run) -> None:
         await asyncio.gather(model.say("a"), model.say("b"))
         await charge(5)
-        with pytest.raises(runlog.RunlogError):  # as a library does that tells the model
-            await charge(5)
+        await charge(5)
 
-    assert (await stage.turn(agent, status="failed")).error.code == "ambiguous_call"
-    assert ledger.entries() == ["charge"]
+    await stage.twice(agent)
+    assert (ledger.entries(), await stage.messages("tool")) == (["charge"] * 2, [])
 
 
 async def test_parallel_answers_may_have_one_id(stage: Stage, providers: Providers) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from .._events import Json, to_text
 from ._display import SIGNED_AFTER, SIGNED_WITH, Display
 from ._thinking import digest_of, setup_of
-from ._wire import Call, Turn, Wire, objects_in, sum_of, texts_of, update
+from ._wire import Call, Result, Wire, objects_in, sum_of, text_of, texts_of, update
 
 _JOINED = {"text_delta": "text", "thinking_delta": "thinking", "input_json_delta": "partial_json"}
 
@@ -24,15 +24,16 @@ class Anthropic(Wire):
         self._message: Json = {}
         self._usage: Json = {}
 
-    def turn(self) -> Turn:
-        earlier = [str(thread.get("previous_message_id")) for thread in objects_in(self.request.get("thread"))]
-        results = 0
-        for message in reversed(objects_in(self.request["messages"])):
-            own = sum(block.get("type") == "tool_result" for block in objects_in(message.get("content")))
-            if message.get("role") == "user" and not own:
-                return Turn([*earlier, *texts_of(message.get("content"))], results)
-            results += own
-        return Turn(earlier, results)
+    def continued(self) -> list[str]:
+        return [str(thread.get("previous_message_id")) for thread in objects_in(self.request.get("thread"))]
+
+    def inputs(self) -> Iterator[list[str] | Result]:
+        for message in objects_in(self.request["messages"]):
+            results = [block for block in objects_in(message.get("content")) if block.get("type") == "tool_result"]
+            for block in results:
+                yield Result(str(block.get("tool_use_id")), text_of(block.get("content")), bool(block.get("is_error")))
+            if message.get("role") == "user" and not results:
+                yield texts_of(message.get("content"))
 
     def take(self, frame: Json) -> None:
         match frame.get("type"):

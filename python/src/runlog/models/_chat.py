@@ -5,7 +5,7 @@ from typing import Any
 
 from .._events import Json, to_text
 from ._display import Display
-from ._wire import Call, Turn, Wire, objects_in, texts_of, update, without
+from ._wire import Call, Result, Wire, objects_in, text_of, texts_of, update, without
 
 _LABELS = ("role", "id", "type", "name", "format", "channel")  # providers repeat these. All other texts are deltas
 _ARGUMENTS = {"function": "arguments", "custom": "input"}  # by the type of a call
@@ -21,13 +21,12 @@ class Chat(Wire):
         self._head: Json = {}
         self._choices: dict[int, _Choice] = {}
 
-    def turn(self) -> Turn:
-        results = 0
-        for message in reversed(objects_in(self.request["messages"])):
+    def inputs(self) -> Iterator[list[str] | Result]:
+        for message in objects_in(self.request["messages"]):
             if message.get("role") == "user":
-                return Turn(texts_of(message.get("content")), results)
-            results += message.get("role") in ("tool", "function")
-        return Turn([], results)
+                yield texts_of(message.get("content"))
+            elif message.get("role") in ("tool", "function"):
+                yield Result(str(message.get("tool_call_id")), text_of(message.get("content")))
 
     def take(self, frame: Json) -> None:
         update(self._head, without(frame, "choices", "obfuscation"))

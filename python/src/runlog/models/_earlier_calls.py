@@ -14,7 +14,7 @@ from .._step import Step
 from .._steps._execution import Execution
 from .._steps._function_task import perform
 from .._steps._scopes import escape
-from ._wire import objects_in, texts_of
+from ._wire import objects_in, text_of
 
 # This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first counts.
 _STATES = ("denied", "pending", "approved", "cancelled", "expired", "closed")
@@ -135,9 +135,9 @@ def take_results(exported: list[Json], later: list[Json]) -> None:
     """
     results = _results_in(later)
     for id, result in _results_in(exported).items():
-        start, *rest = _CUT.split(_text_of(result))
-        if id in results and not (rest and _text_of(results[id]).startswith(start)):
-            if _text_of(results[id]) != start and exported[-1]["role"] == "assistant":
+        start, *rest = _CUT.split(text_of(result.get("content")))
+        if id in results and not (rest and text_of(results[id].get("content")).startswith(start)):
+            if text_of(results[id].get("content")) != start and exported[-1]["role"] == "assistant":
                 exported.append({"role": "user", "content": [{"type": "text", "text": _LATE_RESULT}]})
             result.pop("is_error", None)
             result |= results[id]
@@ -146,10 +146,6 @@ def take_results(exported: list[Json], later: list[Json]) -> None:
 def _results_in(messages: list[Json]) -> dict[str, Json]:
     parts = (part for message in messages for part in (message, *objects_in(message.get("content"))))
     return {id: part for part in parts if (id := part.get("tool_call_id") or part.get("tool_use_id"))}
-
-
-def _text_of(result: Json) -> str:
-    return "".join(texts_of(result.get("content")))
 
 
 def _state_of(asked: Json, answer: Json | None) -> str:

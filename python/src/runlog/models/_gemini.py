@@ -1,13 +1,14 @@
 """The method generateContent of Google's Gemini API and of Vertex AI."""
 
 import itertools
+import json
 import re
 from collections.abc import Iterator
 from typing import Any
 
 from .._events import Json, to_text
 from ._display import Display
-from ._wire import Call, Turn, Wire, objects_in, sum_of, texts_of, update, without
+from ._wire import Call, Result, Wire, key_of, objects_in, sum_of, texts_of, update, without
 
 _GROWING = ("citationMetadata", "logprobsResult")  # each chunk adds to the lists in these members of a candidate
 _PATH_STEP = re.compile(r"""\.([^.\[]+)|\[(\d+)]|\[['"](.*?)['"]]""")
@@ -24,15 +25,21 @@ class Gemini(Wire):
         self._candidates: dict[int, Json] = {}
         self._texts = 0  # reasoning after a text is a new message
 
-    def turn(self) -> Turn:
-        results = 0
-        for content in reversed(objects_in(self.request["contents"])):
-            parts = objects_in(content.get("parts"))
-            own = sum("functionResponse" in part or "function_response" in part for part in parts)
-            if content.get("role") != "model" and not own:
-                return Turn(texts_of(parts), results)
-            results += own
-        return Turn([], results)
+    def inputs(self) -> Iterator[list[str] | Result]:
+        contents = objects_in(self.request["contents"])
+        calls = _functions_in(contents, "Call")
+        for content in contents:
+            results = _functions_in([content], "Response")
+            # Results without ids have the order of their calls. An older one could be for an equal call of another run.
+            has_order = content is contents[-1] and len(calls) == len(_functions_in(contents, "Response"))
+            for at, result in enumerate(results, -len(results)):
+                key = key_of(result.get("name"), to_text(calls[at].get("args") or {})) if has_order else ""
+                if isinstance(value := result.get("response"), dict) and len(value) == 1:
+                    value = value.get("output", value.get("result", value))
+                text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+                yield Result(str(result.get("id") or key), text)
+            if content.get("role") != "model" and not results:
+                yield texts_of(objects_in(content.get("parts")))
 
     def take(self, frame: Json) -> None:
         update(self._head, without(frame, "candidates"))
@@ -138,3 +145,8 @@ def _set(arguments: Json, partial: Json) -> None:
             owner[key] = (owner[key] or "") + partial["stringValue"]
         else:
             owner[key] = partial.get("numberValue", partial.get("boolValue", owner[key]))
+
+
+def _functions_in(contents: list[Json], kind: str) -> list[Json]:
+    parts = (part for content in contents for part in objects_in(content.get("parts")))
+    return objects_in([part.get(f"function{kind}", part.get(f"function_{kind.lower()}")) for part in parts])

@@ -1,17 +1,19 @@
 """The step that gets the answer to one request."""
 
+import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
 from .._attachments import mark_of
 from .._call_ids import as_sent, logged_id
 from .._errors import RunlogError
-from .._events import Json
+from .._events import Json, result_event
 from .._retry import Backoff
 from .._run import Run
 from .._runtime._threads import context_of_caller
 from .._step import Attempt, Step
+from .._steps._execution import Execution
 from .._steps._function_task import Options, perform
 from .._steps._scopes import current_framework
 from ._answer import Reception, calls_in, reply_of
@@ -23,9 +25,9 @@ from ._failures import Reply
 from ._matching import let_equal_calls_begin
 from ._owner import check_owner
 from ._request import ModelRequest
-from ._scopes import Answer, Scopes
+from ._scopes import Expected, Scopes
 from ._thinking import EarlierThinking, setup_of
-from ._wire import objects_in
+from ._wire import Result, objects_in
 
 
 @dataclass(frozen=True)
@@ -89,11 +91,13 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
     scopes = Scopes.of(execution)
     scope, is_silent = scopes.current(), settings.is_silent or scopes.is_in_tool()
     scope.forget_calls_in(request.text)
+    owed = scopes.owed([one for one in request.wire(request.body, Display()).inputs() if isinstance(one, Result)])
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
     async def ask(step: Step) -> Json:
         attempt = step._work
         attempt.is_model_call = True
+        await _store_results(execution, owed)
         prompt = request.body.get("messages") or request.body.get("input") or request.body.get("contents")
         attempt.mark = mark_of(execution, prompt, request.model) or {"textOnly": True}
         if settings.stores_instructions:
@@ -120,8 +124,16 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         scopes.call_ids.update(calls)
         await let_equal_calls_begin(scopes, calls.values())
         sent = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls.values()
-        scope.answers.insert(0, Answer(calls, is_silent, {id: call.id for id, call in zip(calls, sent, strict=True)}))
+        now, made = time.monotonic(), object()
+        scopes.expect([Expected(id, *call, is_silent, made, now) for id, call in zip(calls, sent, strict=True)])
     return reply_of(request, stored)
+
+
+async def _store_results(execution: Execution, results: dict[str, Result]) -> None:
+    for id, (_, content, has_failed) in results.items():
+        if not execution.calls.get(id):
+            with suppress(RunlogError):  # a parallel request has stored it, or it is too large
+                await execution.commit([result_event(id, content, {"failed": True} if has_failed else None)])
 
 
 @contextmanager

@@ -5,7 +5,7 @@ from typing import Any
 
 from .._events import Json, to_text
 from ._display import Display
-from ._wire import Call, Turn, Wire, objects_in, texts_of
+from ._wire import Call, Result, Wire, objects_in, text_of, texts_of
 
 _ENDS = ("response.completed", "response.incomplete")
 _ARGUMENTS = {"function_call": "arguments", "custom_tool_call": "input"}  # by the type of an item
@@ -34,14 +34,17 @@ class Responses(Wire):
         self._items: dict[int, Json] = {}
         self._shown: dict[int, object] = {}  # the type of each item, by its index
 
-    def turn(self) -> Turn:
-        input, results = self.request.get("input"), 0
-        earlier = texts_of(self.request.get("previous_response_id"))
-        for item in reversed(objects_in(input)):
+    def continued(self) -> list[str]:
+        return texts_of(self.request.get("previous_response_id"))
+
+    def inputs(self) -> Iterator[list[str] | Result]:
+        if isinstance(input := self.request.get("input"), str):
+            yield [input]
+        for item in objects_in(input):
             if item.get("role") == "user":
-                return Turn([*earlier, *texts_of(item.get("content"))], results)
-            results += str(item.get("type")).endswith("_output")
-        return Turn([*earlier, input] if isinstance(input, str) else earlier, results)
+                yield texts_of(item.get("content"))
+            elif str(item.get("type")).endswith("_output"):
+                yield Result(str(item.get("call_id")), text_of(item.get("output")))
 
     def take(self, frame: Json) -> None:
         kind, index = frame.get("type"), frame.get("output_index") or 0

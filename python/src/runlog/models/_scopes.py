@@ -1,6 +1,5 @@
 """What model steps and tools share in one run. A scope is the agent, or one attempt at a step."""
 
-import time
 import weakref
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -10,26 +9,26 @@ from .._step import Attempt
 from .._steps._execution import Execution
 from .._steps._scopes import escape
 from ._names import Names
-from ._wire import Call
+from ._wire import Result, key_of
 
 
-@dataclass(eq=False)
-class Answer:
-    """The calls of one answer of a model."""
+@dataclass
+class Expected:
+    """A call that a model has made in this run."""
 
-    calls: dict[str, Call]
-    is_silent: bool
-    """Whether the conversation lacks them."""
-    sent_ids: dict[str, str | None]
-    """The ids that the library knows, by those of the log."""
-    doubtful: set[str] = field(default_factory=set)
-    """The calls that have fitted a tool which has taken the call of another answer."""
-    given_at: float = field(default_factory=time.monotonic)
-    """When the library has got it."""
+    id: str
+    sent_id: str | None  # the id that the library knows
+    name: str
+    arguments: str
+    is_silent: bool  # whether the conversation lacks it
+    answer: object = field(compare=False)  # the same for the calls of one answer
+    given_at: float = field(compare=False)  # when the library has got it
+    may_have_run: bool = field(compare=False, default=False)
 
-    def step_of(self, call_id: str) -> str:
-        """Returns the name of the step that runs the tool for a call."""
-        return f"{'call' if self.is_silent else 'tool'}:{escape(call_id)}"
+    @property
+    def step(self) -> str:
+        """The name of the step of its tool."""
+        return f"{'call' if self.is_silent else 'tool'}:{escape(self.id)}"
 
 
 @dataclass
@@ -39,16 +38,14 @@ class Scope:
     prefix: str
     names: Names
     is_tool: bool
-    answers: list[Answer] = field(default_factory=list)
-    """Those with calls that may still get a result, the newest first."""
+    calls: list[Expected] = field(default_factory=list)
+    """Those that no request has answered, from the newest answer to the oldest."""
     taken: set[str] = field(default_factory=set)
     """The steps of calls that have begun here."""
 
     def forget_calls_in(self, request: str) -> None:
         """A call that is part of a request has a result, also if no tool has run."""
-        for answer in self.answers:
-            answer.calls = {id: call for id, call in answer.calls.items() if f'"{id}"' not in request}
-        self.answers = [answer for answer in self.answers if answer.calls]
+        self.calls = [call for call in self.calls if f'"{call.id}"' not in request]
 
 
 class Scopes:
@@ -57,6 +54,8 @@ class Scopes:
     def __init__(self, execution: Execution) -> None:
         self.call_ids = {*execution.calls}
         """The ids that calls have in this run."""
+        self._calls: dict[str, Expected | None] = {}
+        """By what a request names them. If two share that, neither gets a result from it."""
         self._execution = execution
         self._places: dict[str, str] = {}
         self.note_begun()
@@ -89,6 +88,24 @@ class Scopes:
     def is_in_tool(self) -> bool:
         """Returns whether the caller is inside a tool."""
         return any(scope.is_tool for scope in self.enclosing())
+
+    def expect(self, calls: list[Expected]) -> None:
+        """Takes the calls of an answer."""
+        self.current().calls[:0] = calls
+        for call in calls:
+            key = call.sent_id or key_of(call.name, call.arguments)
+            self._calls[key] = call if self._calls.get(key, call) == call else None
+
+    def owed(self, results: list[Result]) -> dict[str, Result]:
+        """Returns the results of a request for the tools that have run without knowing their calls, by the calls."""
+        unsure, owed = {step.rsplit(":", 2)[0] for step in self._places if step.endswith(":unsure")}, {}
+        for result in results:
+            call = self._calls.get(result.key)
+            if call and not call.sent_id:
+                del self._calls[result.key]  # an equal call can follow
+            if call and not call.is_silent and call.step not in self._places and escape(f"call:{call.name}") in unsure:
+                owed[call.id] = result
+        return owed
 
     def note_begun(self) -> None:
         """Notes the scope of each step that has begun, on any host."""

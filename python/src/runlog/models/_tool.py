@@ -18,7 +18,8 @@ from .._steps._execution import Execution
 from .._steps._function_task import Options, perform
 from .._times import timeout_of
 from ._caller import run_of_caller, wait_for
-from ._matching import Use, durable_names, take_call
+from ._matching import CALL_ID, Use, durable_names, take_call
+from ._wire import without
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -51,11 +52,13 @@ def durable_tool(
     The function keeps its signature. Put this decorator below that of your library. `name` is the name that the model
     knows, by default that of the function. The other options are those of `Run.tool`.
 
-    After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need a
-    parameter `tool_call_id`. The tool raises `not_approved` if that call has a question that this run has not approved.
+    Pass the id of the call, as in `charge(5, tool_call_id=call.id)`, unless your library does. Only type checkers need
+    that parameter in the function. Without an id, the arguments must show the call. If they do not, the tool is a step
+    of its own, and its calls get the results that the next request to a model has for them. If parallel answers have
+    equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin.
 
-    If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. If
-    the tools still cannot tell the calls apart, the run fails with `ambiguous_call`.
+    After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need the
+    id. The tool raises `not_approved` if that call has a question that this run has not approved.
 
     Each host gets the function's result or exception. Outside a run, the function is only called. Inside a run, a
     function that is not async must be called in a thread.
@@ -86,18 +89,18 @@ def _decorated(fn: Any, name: str | None, options: Options) -> Any:
     @functools.wraps(fn)
     async def asynchronous(*arguments: Any, **named: Any) -> Any:
         if not (run := run_of_caller()):
-            return await fn(*arguments, **named)
+            return await tool.call(arguments, named)
         caller = asyncio.get_running_loop()  # the tool's connections can belong to it
-        use = tool.use(arguments, named, has_order=caller is run._execution.hold.loop)
-        work = tool.perform(run._execution, use, lambda _: in_loop(caller, fn(*arguments, **named)))
+        use = tool.use(arguments, named)
+        work = tool.perform(run._execution, use, lambda _: in_loop(caller, tool.call(arguments, named)))
         return await run._on_host(work)
 
     @functools.wraps(fn)
     def blocking(*arguments: Any, **named: Any) -> Any:
         if not (run := run_of_caller()):
-            return fn(*arguments, **named)
-        use = tool.use(arguments, named, has_order=False)
-        work = tool.perform(run._execution, use, functools.partial(call, lambda _: fn(*arguments, **named)))
+            return tool.call(arguments, named)
+        use = tool.use(arguments, named)
+        work = tool.perform(run._execution, use, functools.partial(call, lambda _: tool.call(arguments, named)))
         return wait_for(run, work, f"The synchronous tool {name}", "Make it async")
 
     return asynchronous if inspect.iscoroutinefunction(fn) else blocking
@@ -107,11 +110,17 @@ class _Tool:
     def __init__(self, fn: Callable[..., Any], name: str, options: Options) -> None:
         self._fn, self._name, self._options, self._signature = fn, name, options, inspect.signature(fn)
 
-    def use(self, arguments: tuple[Any, ...], named: dict[str, Any], *, has_order: bool) -> Use:
+    def call(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        """The function gets the id of the call only if it can take it."""
+        parameters = self._signature.parameters
+        takes_id = CALL_ID in parameters or any(one.kind is one.VAR_KEYWORD for one in parameters.values())
+        return self._fn(*arguments, **(named if takes_id else without(named, CALL_ID)))
+
+    def use(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> Use:
         """Wrong arguments are the function's business: the call must get that error as its result."""
         positional = dict(zip(self._signature.parameters, arguments, strict=False))
         rest = {"*": arguments} if len(positional) < len(arguments) else {}
-        return Use(self._name, positional | rest | named, has_order=has_order)
+        return Use(self._name, positional | rest | named)
 
     async def perform(self, execution: Execution, use: Use, work: Callable[[Step], Awaitable[Any]]) -> Any:
         """Call this in the host's event loop."""

@@ -1,7 +1,9 @@
 """What the wire formats of the providers have in common. A frame is the JSON of one event of a stream."""
 
+import json
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any, ClassVar, NamedTuple
 
 from .._events import Json
@@ -14,6 +16,14 @@ class Call(NamedTuple):
     id: str | None
     name: str
     arguments: str
+
+
+class Result(NamedTuple):
+    """What a request says about a call."""
+
+    key: str
+    content: str
+    has_failed: bool = False
 
 
 class Turn(NamedTuple):
@@ -41,9 +51,20 @@ class Wire(ABC):
         self.is_over = False
         """Whether the provider has said that no frame follows."""
 
-    @abstractmethod
     def turn(self) -> Turn:
         """Returns the place of the request in its conversation."""
+        question, results = list[str](), 0
+        for input in self.inputs():
+            question, results = (question, results + 1) if isinstance(input, Result) else (input, 0)
+        return Turn([*self.continued(), *question], results)
+
+    def continued(self) -> list[str]:
+        """Returns the id of the answer that the request continues, if any."""
+        return []
+
+    @abstractmethod
+    def inputs(self) -> Iterator[list[str] | Result]:
+        """Yields the texts of each message of the user, and the results of calls."""
 
     @abstractmethod
     def take(self, frame: Json) -> None:
@@ -87,6 +108,18 @@ def texts_of(content: Any) -> list[str]:
     parts = content if isinstance(content, list) else [content]
     texts = (part.get("text") if isinstance(part, dict) else part for part in parts)
     return [text for text in texts if isinstance(text, str)]
+
+
+def text_of(content: Any) -> str:
+    """Joins them."""
+    return "".join(texts_of(content))
+
+
+def key_of(name: object, arguments: str) -> str:
+    """Stands for the id of a call without one. An SDK can send 5 back as 5.0."""
+    with suppress(ValueError):
+        arguments = json.loads(arguments, parse_int=float)
+    return json.dumps([name, arguments], sort_keys=True)
 
 
 def objects_in(values: Any) -> list[Json]:
