@@ -296,8 +296,9 @@ describe("a tool", { concurrency: true }, () => {
 
   it("gives no call its result if it cannot tell the calls of two answers apart", async () => {
     let charged = 0;
+    const models = ["a", "b"].map((note) => mock.script(calling({ euros: 5, note })));
     const charge = durableTool("charge", () => ++charged), run = await deploy(async () => {
-      for (const note of ["a", "b"]) await ask(mock.script(calling({ euros: 5, note })), note);
+      for (const model of models) await ask(model, model.url);
       return `${await charge({ euros: 5 })} ${await charge({ euros: 5 })}`;
     });
     assert.deepEqual([run.result, resultsOf(run), charged], ["1 2", {}, 2]);
