@@ -29,8 +29,6 @@ class RejectedMessages(set[str]):
     def __init__(self, conversation: Sequence[Json] = (), files: Collection[File] = ()) -> None:
         super().__init__(conversation[file.at]["id"] for file in files if file.rejection)
         self.conversation, self.files = conversation, files
-        self.suspected = [conversation[at] for at in {file.at for file in files if file.was_rejected}]
-        """The messages that have had a note in some prompt. Their attachments can have come back since."""
 
     def with_notes(self, prompt: list[Any], note: Json = LEFT_OUT, *, is_export: bool = False) -> list[Any]:
         """Returns a prompt with notes in their place."""

@@ -72,7 +72,7 @@ class File:
     is_readable: bool = False  # for any model
     is_accepted: bool = False  # by this model
     is_last_try: bool = False
-    was_rejected: bool = False  # perhaps only by another model
+    was_rejected: bool = False
     rejection: _Rejection | None = None
 
     @property
@@ -131,7 +131,6 @@ class Verdicts:
             refusal = next((one for one in reversed(own[-1:] if has_reply else own) if one.blames), None)
             is_answered = any(one.is_answered for one in own)
             file.is_readable |= any(one.is_answered and has(one, file) for one in made)
-            file.was_rejected |= any(one.blames and one not in calls for one in made)
             file.is_accepted |= is_answered
             if refusal:
                 failed.append((file, refusal))

@@ -1,6 +1,7 @@
 """Keeps the attachments that a provider has rejected out of a graph."""
 
 import copy
+from functools import cached_property
 from typing import Any
 
 from .._attachments import RejectedMessages, is_attachment, name_of
@@ -15,9 +16,8 @@ class Rejected:
     def __init__(self, rejected: RejectedMessages | None = None) -> None:
         self._ids = RejectedMessages() if rejected is None else rejected
         conversation, files = self._ids.conversation, self._ids.files
-        self._originals: dict[str, Any] = {
-            one["id"]: human_message(with_notes(one)).content for one in self._ids.suspected
-        }
+        self._messages = {conversation[file.at]["id"]: conversation[file.at] for file in files}
+        self._suspected = {conversation[file.at]["id"] for file in files if file.was_rejected}
         kept = [file for file in files if not file.rejection]
         self._kept = {(conversation[file.at]["id"], name) for file in kept for name in (file.name, file.sent_as)}
         # A host or a reducer can make its own messages, with other ids. A file that the user has sent again stays.
@@ -26,11 +26,11 @@ class Rejected:
 
     def leave_out(self, value: Any) -> Any:
         """Changes the user's messages in a value, and returns it. A model's call can name the same URL."""
-        for message in messages_in(value) if self._originals else ():
+        for message in messages_in(value) if self._messages else ():
             role = member_of(message, "role") or member_of(message, "type")
             if role in ("user", "human") and isinstance(blocks := member_of(message, "content"), list):
                 self._put_back(member_of(message, "id"), blocks)
-                for at, block in enumerate(blocks):
+                for at, block in enumerate(blocks if self._ids else ()):
                     if is_attachment(block) and self._has(member_of(message, "id"), name_of(block)):
                         blocks[at] = {**LEFT_OUT}
         return value
@@ -41,11 +41,16 @@ class Rejected:
             self._names -= self._sent_again & {name_of(block) for block in blocks if is_attachment(block)}
         return [*self.leave_out(copy.deepcopy(messages))] if self._ids else messages
 
+    @cached_property
+    def _originals(self) -> dict[str, Any]:
+        return {id: human_message(with_notes(one)).content for id, one in self._messages.items()}
+
     def _put_back(self, id: str, blocks: list[Any]) -> None:
         """A checkpoint keeps the notes of its run. A message with another id is found by its texts."""
         if LEFT_OUT not in blocks:
             return
         alike = [key for key, original in self._originals.items() if _texts_of(original) == _texts_of(blocks)]
+        alike = [key for key in alike if key in self._suspected] or alike
         original = self._originals.get(id) or (self._originals[alike[0]] if len(alike) == 1 else [])
         for at, block in enumerate(original if len(original) == len(blocks) else ()):
             if blocks[at] == LEFT_OUT and not self._has(id if id in self._originals else alike[0], name_of(block)):
