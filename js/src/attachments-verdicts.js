@@ -3,7 +3,7 @@
 /**
  * @typedef {Record<string, any>} Json
  * @typedef {ReturnType<typeof callOf> & { isOther?: boolean }} Call
- * @typedef {{ at: number, part: Json, name: string, failures: number, isReadable?: boolean, isAccepted?: boolean, isLastTry?: boolean,
+ * @typedef {{ at: number, part: Json, name: string, failures: number, isReadable?: boolean, isAnswered?: boolean, isAccepted?: boolean, isLastTry?: boolean,
  *   rejection?: { reason: string, turn: number, isFinal: boolean, answers: number } }} File
  */
 
@@ -57,13 +57,13 @@ export class Verdicts {
       const hasReply = this.#hasReply(file.at, end), own = calls.filter((call) => has(call, file) && !(call.isOther && hasReply));
       const refusal = own.slice(hasReply ? -1 : 0).findLast(({ blames }) => blames), isAnswered = own.some((call) => call.isAnswered);
       file.isReadable ||= all.some((call) => call.isAnswered && has(call, file));
-      file.isAccepted ||= isAnswered;
-      if (refusal) failed.push([file, refusal]);
-      else if (isAnswered) Object.assign(file, { isLastTry: false, rejection: undefined, failures: 0 });
+      file.isAnswered ||= isAnswered;
+      if (refusal && !(isAnswered && file.isAccepted && refusal.blames !== "attachment")) failed.push([file, refusal]);
+      else if (isAnswered) Object.assign(file, { isAccepted: true, isLastTry: false, rejection: undefined, failures: 0 });
     }
     const suspects = this.#suspects(failed);
     this.#review(calls, files.filter((file) => !sent.includes(file)), suspects);
-    for (const [file, call] of suspects) this.#blame(file, call, turn, Boolean(file.isAccepted) && this.#hasReply(file.at, end));
+    for (const [file, call] of suspects) this.#blame(file, call, turn, Boolean(file.isAnswered) && this.#hasReply(file.at, end));
   }
 
   /** @param {Array<[File, Call]>} failed */
@@ -98,7 +98,7 @@ export class Verdicts {
         if (hasAnswer && ++rejection.answers === answersBeforeLastTry && !rejection.isFinal) Object.assign(file, { rejection: undefined, isLastTry: true });
       } else if (rejection?.answers === 0) {
         if (this.#unrelated.length > 0 && suspects.length === 0) Object.assign(file, { rejection: undefined, isLastTry: false, failures: 0 });
-        else if (suspects.every(([file, call]) => file.isAccepted && !isQuoted(file, call))) rejection.isFinal = false;
+        else if (suspects.every(([file, call]) => file.isAnswered && !isQuoted(file, call))) rejection.isFinal = false;
       }
     }
   }

@@ -70,7 +70,8 @@ class File:
     sent_as: str = ""  # its name in the last prompt. A host can have converted it
     failures: int = 0
     is_readable: bool = False  # for any model
-    is_accepted: bool = False  # by this model
+    is_answered: bool = False  # by any call of this model
+    is_accepted: bool = False  # by its last call of a run
     is_last_try: bool = False
     was_rejected: bool = False
     rejection: _Rejection | None = None
@@ -131,15 +132,15 @@ class Verdicts:
             refusal = next((one for one in reversed(own[-1:] if has_reply else own) if one.blames), None)
             is_answered = any(one.is_answered for one in own)
             file.is_readable |= any(one.is_answered and has(one, file) for one in made)
-            file.is_accepted |= is_answered
-            if refusal:
+            file.is_answered |= is_answered
+            if refusal and not (is_answered and file.is_accepted and refusal.blames != "attachment"):
                 failed.append((file, refusal))
             elif is_answered:
-                file.is_last_try, file.rejection, file.failures = False, None, 0
+                file.is_accepted, file.is_last_try, file.rejection, file.failures = True, False, None, 0
         suspects = self._suspects(failed)
         self._review(calls, [file for file in files if file not in sent], suspects)
         for file, call in suspects:
-            self._blame(file, call, turn, has_worked=file.is_accepted and self._has_reply(file.at, end))
+            self._blame(file, call, turn, has_worked=file.is_answered and self._has_reply(file.at, end))
 
     def _suspects(self, failed: list[tuple[File, Call]]) -> list[tuple[File, Call]]:
         signs: list[Callable[[File, Call], object]] = [
@@ -180,7 +181,7 @@ class Verdicts:
             elif rejection.answers == 0:
                 if self._unrelated and not suspects:
                     file.rejection, file.is_last_try, file.failures = None, False, 0
-                elif all(other.is_accepted and not other.is_quoted(call) for other, call in suspects):
+                elif all(other.is_answered and not other.is_quoted(call) for other, call in suspects):
                     rejection.is_final = False  # no new attachment explains the error
 
     def _has_reply(self, after: int, end: int) -> bool:
