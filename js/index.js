@@ -1,27 +1,27 @@
 // runlog for JavaScript: record the steps or the events of an agent, follow a run, take over a run whose host died.
-import { agentOf, defineAgent, isDeclared } from "./src/agents.js";
-import { check } from "./src/check.js";
-import { Claims } from "./src/claims.js";
-import { avoidSilentNodes, endsInTime } from "./src/drain.js";
+import { agentOf, defineAgent, isDeclared } from "./src/client/agents.js";
+import { PageClient } from "./src/client/page-client.js";
+import { readQuestion } from "./src/cluster/history.js";
 import { RunlogError } from "./src/error.js";
-import { readQuestion } from "./src/history.js";
-import { Leases, drop } from "./src/leases.js";
-import { checkOptions, warnOfOptions } from "./src/option-names.js";
-import { checkCount, checkDuration, checkTakeover, flagOf, wrong } from "./src/options.js";
-import { PageClient } from "./src/page-client.js";
-import { pause, settlesWithin } from "./src/pause.js";
-import { recordRun } from "./src/recording.js";
-import { Serving } from "./src/serve.js";
-import { shared } from "./src/signals.js";
+import { Claims } from "./src/holding/claims.js";
+import { avoidSilentNodes, endsInTime } from "./src/holding/drain.js";
+import { Leases, drop } from "./src/holding/leases.js";
+import { check } from "./src/hosting/check.js";
+import { recordRun } from "./src/hosting/recording.js";
+import { Serving } from "./src/hosting/serve.js";
+import { Refusal, Wakes, respond, tooLate } from "./src/hosting/wakes.js";
+import { checkCount, checkDuration, checkTakeover, flagOf, wrong } from "./src/options/checks.js";
+import { checkOptions, warnOfOptions } from "./src/options/names.js";
+import { pause, settlesWithin } from "./src/platform/pause.js";
+import { shared } from "./src/platform/signals.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { Steps } from "./src/steps/steps.js";
-import { Refusal, Wakes, respond, tooLate } from "./src/wakes.js";
 
 export { RunlogError, StepFailed, StepInterrupted, defineAgent };
 
 /** @typedef {import("./index.js").RecordOptions} RecordOptions */
 /** @typedef {string | import("./index.js").Agent} Named */
-/** @typedef {import("./src/serve.js").Options & { prefix: string }} Served */
+/** @typedef {import("./src/hosting/serve.js").Options & { prefix: string }} Served */
 
 /** A claim sends this for a larger `maxTakeovers`, such as Infinity. */
 const mostTakeovers = 1_000_000;
@@ -56,7 +56,7 @@ export class Runlog extends PageClient {
   #invocations = new Set();
   /** Whether this is such a client. */
   #isInvocation;
-  /** This object, as the other modules see it. @type {import("./src/client.js").Client} */
+  /** This object, as the other modules see it. @type {import("./src/client/client.js").Client} */
   #client = /** @type {any} */ (this);
 
   /**
@@ -100,7 +100,7 @@ export class Runlog extends PageClient {
 
   /**
    * _start calls an agent for a run that this process has.
-   * @param {import("./src/hold.js").Hold} hold
+   * @param {import("./src/holding/hold.js").Hold} hold
    * @param {any} source
    * @param {RecordOptions} options
    * @param {(steps: Steps) => Promise<object>} [more] returns further members of the agent's context

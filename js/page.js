@@ -1,7 +1,7 @@
 // runlog for web pages: the client without the code of a host. page.d.ts describes these names.
-import { PageClient } from "./src/page-client.js";
+import { PageClient } from "./src/client/page-client.js";
 
-export { defineAgent } from "./src/agents.js";
+export { defineAgent } from "./src/client/agents.js";
 export { RunlogError } from "./src/error.js";
 
 /** @type {(urls: string | readonly string[], options?: import("./page.js").PageOptions) => PageClient} */

@@ -1,6 +1,6 @@
 // runlog for TanStack AI: a chat with steps, and stores, locks and run logs. tanstack.d.ts describes these names.
 import { Runlog, runlog } from "./index.js";
-import { checkOptions } from "./src/option-names.js";
+import { checkOptions } from "./src/options/names.js";
 import { interruptStore } from "./src/tanstack/interrupts.js";
 import { lockStore } from "./src/tanstack/locks.js";
 import { messageStore } from "./src/tanstack/messages.js";

@@ -9,7 +9,7 @@ import { it } from "node:test";
 const here = import.meta.dirname, source = join(here, "../../js");
 
 const prelude = `
-import type { optionNames } from "./src/option-names.js";
+import type { optionNames } from "./src/options/names.js";
 import type { RecordContext, Runlog } from "./index.js";
 import type { Runlog as Built } from "./index.built.js";
 import type { PageClient } from "./page.js";

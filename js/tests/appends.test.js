@@ -5,7 +5,7 @@ import { createServer, request as forward } from "node:http";
 import { text } from "node:stream/consumers";
 import { after, before, it } from "node:test";
 import { runlog } from "../index.js";
-import { slowMs } from "../src/appends.js";
+import { slowMs } from "../src/cluster/appends.js";
 import { random, startCluster, until } from "./stage.js";
 
 /**

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Context } from "../src/steps/context.js";
+import { Context } from "../src/context/context.js";
 import { random } from "./stage.js";
 
 /** @param {object} object */
@@ -14,7 +14,7 @@ const contextOf = (object) => Object.assign(new Context(), { objects: { object }
  */
 function overlapping(context, next, prefix) {
   const object = /** @type {{ count?: number, items?: string[] }} */ (context.objects.object);
-  /** @type {import("../src/steps/past.js").Finished[]} */
+  /** @type {import("../src/records/past.js").Finished[]} */
   const records = [];
   const tools = [1, 2, 3].map(function* (n) {
     const step = prefix + n;
@@ -39,7 +39,7 @@ it("a new host restores the changes of parallel tools that build on each other",
 it("a later run restores the changes in the order in which the tools have ended, also over several runs", () => {
   for (let seed = 1; seed <= 200; seed++) {
     const next = random(seed), [first, second, third] = [contextOf({}), contextOf({}), contextOf({})];
-    const byName = (/** @type {import("../src/steps/past.js").Finished[]} */ all) => [...all].sort((a, b) => b.step.localeCompare(a.step));
+    const byName = (/** @type {import("../src/records/past.js").Finished[]} */ all) => [...all].sort((a, b) => b.step.localeCompare(a.step));
     const records = overlapping(first, next, "a");
     second.restoreEarlier(byName(records));
     assert.deepEqual(second.objects, first.objects, `seed ${seed}`);

@@ -1,7 +1,7 @@
 // The limits of what a client keeps of threads.
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { copiesOf } from "../src/copies.js";
+import { copiesOf } from "../src/cluster/copies.js";
 
 /** newCopies returns the copies of a client whose node has one attachment. */
 function newCopies() {

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { describe, it } from "node:test";
 import { runlog } from "../index.js";
-import { Appends } from "../src/appends.js";
-import { Nodes } from "../src/nodes.js";
+import { Appends } from "../src/cluster/appends.js";
+import { Nodes } from "../src/cluster/nodes.js";
 import { until } from "./stage.js";
 
 /** @typedef {import("node:http").RequestListener} Listener */

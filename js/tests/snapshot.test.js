@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { NotData, apply, changesBetween, snapshot } from "../src/steps/snapshot.js";
+import { NotData, apply, changesBetween, snapshot } from "../src/context/snapshot.js";
 import { random } from "./stage.js";
 
 /**
  * changesOf returns what a function changes in an object, after a way through JSON.
  * @param {object} root
  * @param {() => unknown} change
- * @returns {import("../src/steps/snapshot.js").Change[]}
+ * @returns {import("../src/context/snapshot.js").Change[]}
  */
 function changesOf(root, change) {
   const before = snapshot(root);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { after, it } from "node:test";
-import { Spans, traceHeader } from "../src/tracing.js";
+import { Spans, traceHeader } from "../src/platform/tracing.js";
 
 const traceId = "0af7651916cd43dd8448eb211c80319c";
 const run = { metadata: { "runlog.traceparent": `00-${traceId}-b7ad6b7169203331-01` } };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { decode, encode } from "../src/steps/values.js";
+import { decode, encode } from "../src/values.js";
 import { random } from "./stage.js";
 
 const back = (/** @type {ReturnType<typeof encode>} */ { json, types }) => decode(JSON.parse(json), types && JSON.parse(JSON.stringify(types)));

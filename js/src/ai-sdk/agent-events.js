@@ -1,7 +1,7 @@
 // The UI message stream of the Vercel AI SDK as AG-UI events.
-import { iterate } from "../source.js";
-import { sums } from "../steps/ending.js";
-import { resultEvent } from "../steps/events.js";
+import { resultEvent } from "../events.js";
+import { sums } from "../records/ending.js";
+import { iterate } from "../sources/source.js";
 import { outputMetadata } from "./marks.js";
 import { Parts, metadataOf } from "./parts.js";
 

@@ -1,6 +1,6 @@
-import { callEvents, resultEvent } from "../steps/events.js";
-import { withTexts } from "../steps/shared-texts.js";
-import { toBase64 } from "../steps/values.js";
+import { callEvents, resultEvent } from "../events.js";
+import { withTexts } from "../records/shared-texts.js";
+import { toBase64 } from "../values.js";
 import { marked, outputMetadata } from "./marks.js";
 
 /**
@@ -92,7 +92,7 @@ export class Answer {
   }
 
   /**
-   * @param {import("../steps/events.js").Kind} kind
+   * @param {import("../events.js").Kind} kind
    * @param {any} part
    */
   #block(kind, part) {

@@ -1,7 +1,7 @@
-import { normal } from "../comparison.js";
-import { asSent } from "../history.js";
-import { isApprovedBy, isRestricted } from "../questions.js";
-import { encode } from "../steps/values.js";
+import { asSent } from "../cluster/history.js";
+import { isApprovedBy, isRestricted } from "../conversation/questions.js";
+import { normal } from "../sources/comparison.js";
+import { encode } from "../values.js";
 import { markOf, parsed } from "./marks.js";
 
 /**

@@ -1,5 +1,5 @@
 // The events of a run as the chunks of a UI message stream.
-import { isWithdrawal } from "../steps/events.js";
+import { isWithdrawal } from "../events.js";
 import { findCall, markOf, parsed, resultState } from "./marks.js";
 import { beginsStep } from "./ui-messages.js";
 

@@ -1,9 +1,9 @@
 // The requests of one chat. The SDK starts a request for each message at once, and `stop()` aborts only the newest one.
 // So the requests take turns here, and an abort ends all of them.
-import { copiesOf } from "../copies.js";
+import { copiesOf } from "../cluster/copies.js";
+import { readBranch, readThread } from "../cluster/history.js";
 import { hasCode } from "../error.js";
-import { readBranch, readThread } from "../history.js";
-import { pause, unlessAborted } from "../pause.js";
+import { pause, unlessAborted } from "../platform/pause.js";
 import { Chunks, earlierChunks } from "./chunks.js";
 import { Given, addChunk } from "./edits.js";
 import { cancel, replyOf, send } from "./request.js";
@@ -50,7 +50,7 @@ export class Conversation {
   #unwatched = new Given();
 
   /**
-   * @param {import("../client.js").Client} log
+   * @param {import("../client/client.js").Client} log
    * @param {string} chatId
    */
   constructor(log, chatId) {

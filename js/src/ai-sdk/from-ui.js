@@ -1,5 +1,5 @@
 // UI messages of the AI SDK as AG-UI messages, for the input of a run.
-import { resultEvent } from "../steps/events.js";
+import { resultEvent } from "../events.js";
 import { marked, outputMetadata } from "./marks.js";
 
 /**

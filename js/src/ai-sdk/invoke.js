@@ -1,13 +1,13 @@
 // The loop of the AI SDK with steps. A new host runs the loop from its start, and finished calls return their records.
-import { withNewestAnswers } from "../history.js";
-import { attachmentsOf, withNotes } from "../attachments.js";
-import { forModel } from "../instructions.js";
-import { refuseMistakes } from "../option-names.js";
+import { withNewestAnswers } from "../cluster/history.js";
+import { attachmentsOf, withNotes } from "../conversation/attachments.js";
+import { forModel } from "../conversation/instructions.js";
+import { refuseMistakes } from "../options/names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { checkApprovals, withRealApprovals } from "./approvals.js";
 import { Loop } from "./loop.js";
-import { toModelMessages } from "./model-messages.js";
 import { durableModel } from "./model.js";
+import { toModelMessages } from "./model-messages.js";
 import { Steering } from "./steer.js";
 import { durableRepair, durableTool } from "./tools.js";
 import { passedOver } from "./ui-messages.js";

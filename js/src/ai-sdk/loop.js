@@ -1,10 +1,10 @@
-import { normal } from "../comparison.js";
-import { needsOf, restricted } from "../questions.js";
-import { Context } from "../steps/context.js";
+import { Context } from "../context/context.js";
+import { needsOf, restricted } from "../conversation/questions.js";
+import { callEvents, resultEvent } from "../events.js";
+import { normal } from "../sources/comparison.js";
 import { textOf } from "../steps/errors.js";
-import { callEvents, resultEvent } from "../steps/events.js";
 import { LoopSteps } from "../steps/loop-steps.js";
-import { encode } from "../steps/values.js";
+import { encode } from "../values.js";
 import { markOf, marked, outputMetadata, parsed } from "./marks.js";
 
 /** Loop is one execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */

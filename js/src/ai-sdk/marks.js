@@ -1,5 +1,5 @@
 // What the events of the AI SDK carry in their metadata, so that its messages can be built again.
-import { asSent } from "../history.js";
+import { asSent } from "../cluster/history.js";
 
 /**
  * @typedef {Object} Mark `metadata["ai-sdk"]` of an event, and so of its message or call

@@ -1,9 +1,9 @@
 // AG-UI messages as messages for a model of the AI SDK. They have the order in which the SDK has given them to the model. A
 // provider can refuse a prompt that does not begin with the one before, because it has signed its reasoning together with that.
-import { leftOut } from "../attachments.js";
-import { forModel } from "../instructions.js";
-import { checkOptions } from "../option-names.js";
-import { decode, typesKey } from "../steps/values.js";
+import { leftOut } from "../conversation/attachments.js";
+import { forModel } from "../conversation/instructions.js";
+import { checkOptions } from "../options/names.js";
+import { decode, typesKey } from "../values.js";
 import { markOf } from "./marks.js";
 import { defined, places, toUIMessages } from "./ui-messages.js";
 

@@ -1,6 +1,6 @@
-import { markOf } from "../attachments.js";
-import { numberedCalls, shortIdOf } from "../call-ids.js";
-import { unlessAborted } from "../pause.js";
+import { markOf } from "../conversation/attachments.js";
+import { numberedCalls, shortIdOf } from "../conversation/call-ids.js";
+import { unlessAborted } from "../platform/pause.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
 import { Answer, recall } from "./answer.js";
 

@@ -1,9 +1,9 @@
-import { normal } from "../comparison.js";
-import { withdrawal } from "../steps/events.js";
+import { withdrawal } from "../events.js";
+import { normal } from "../sources/comparison.js";
 import { marked } from "./marks.js";
 
 /**
- * @typedef {{ kind: import("../steps/events.js").Kind, messageId: string, open: boolean, providerMetadata?: object, citations?: object[] }} Text
+ * @typedef {{ kind: import("../events.js").Kind, messageId: string, open: boolean, providerMetadata?: object, citations?: object[] }} Text
  * @typedef {Object} Call
  * @property {string} toolCallId
  * @property {string} toolCallName

@@ -1,18 +1,18 @@
 // What a request of a chat asks the log for.
-import { copiesOf } from "../copies.js";
-import { digest } from "../digest.js";
+import { copiesOf } from "../cluster/copies.js";
+import { readBranch, readThread } from "../cluster/history.js";
+import { claimsLevel } from "../cluster/level.js";
+import { runPath } from "../cluster/nodes.js";
+import { tail } from "../cluster/tail.js";
 import { hasCode } from "../error.js";
-import { readBranch, readThread } from "../history.js";
-import { claimsLevel } from "../level.js";
-import { runPath } from "../nodes.js";
-import { tail } from "../tail.js";
+import { digest } from "../platform/digest.js";
 import { fromQuestion, resultOf } from "./from-ui.js";
 import { Rewrite } from "./rewrite.js";
 import { answerId, sameCall } from "./ui-messages.js";
 
 /**
- * @typedef {import("../client.js").Client} Client
- * @typedef {import("../history.js").Branch} Branch
+ * @typedef {import("../client/client.js").Client} Client
+ * @typedef {import("../cluster/history.js").Branch} Branch
  * @typedef {Object} ChatRequest
  * @property {string} chatId
  * @property {any[]} messages
@@ -136,10 +136,10 @@ async function sendDecisions(log, request) {
 }
 
 /**
- * @param {import("../nodes.js").Nodes} nodes
+ * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {string} runId
  * @param {number} offset
- * @param {import("../history.js").Init} [init]
+ * @param {import("../cluster/history.js").Init} [init]
  */
 export async function eventAt(nodes, runId, offset, init) {
   const { events } = await nodes.json(runPath(runId, `/events?from=${offset}&limit=1&consistency=linearizable`), init);

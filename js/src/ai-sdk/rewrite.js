@@ -1,11 +1,11 @@
 // The log never changes. So a conversation that a page has changed becomes a new branch.
-import { readBranch } from "../history.js";
-import { markOf, marked } from "./marks.js";
+import { readBranch } from "../cluster/history.js";
 import { fromUIMessage, resultOf } from "./from-ui.js";
+import { markOf, marked } from "./marks.js";
 import { sourcedMessages } from "./ui-messages.js";
 
 /**
- * @typedef {import("../history.js").Branch} Branch
+ * @typedef {import("../cluster/history.js").Branch} Branch
  * @typedef {{ parentRunId: string } | { newBranch: true }} Place
  */
 
@@ -18,8 +18,8 @@ export class Rewrite {
   #sources;
 
   /**
-   * @param {import("../nodes.js").Nodes} nodes
-   * @param {import("../history.js").Thread} thread
+   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {import("../cluster/history.js").Thread} thread
    * @param {Branch} branch
    */
   constructor(nodes, thread, branch) {

@@ -1,5 +1,5 @@
 // What the user says during an answer reaches the next call of the model.
-import { turn } from "../pause.js";
+import { turn } from "../platform/pause.js";
 import { toModelMessages } from "./model-messages.js";
 
 /** The messages that loops have taken, for a later loop of the same scope. @type {WeakMap<object, Array<Record<string, any>>>} */

@@ -1,7 +1,7 @@
 // A run can take messages from the queue of its thread. For a chat, each of them ends an answer and begins the next one.
-import { copiesOf } from "../copies.js";
-import { isTaken } from "../history.js";
-import { runPath } from "../nodes.js";
+import { copiesOf } from "../cluster/copies.js";
+import { isTaken } from "../cluster/history.js";
+import { runPath } from "../cluster/nodes.js";
 import { replyOf } from "./request.js";
 import { answerId, defined, toUIMessages } from "./ui-messages.js";
 
@@ -36,14 +36,14 @@ export class Takes {
   #nodes;
   #known = { runId: "", after: -1, hasSpoken: false, takes: /** @type {Take[]} */ ([]) };
 
-  /** @param {import("../nodes.js").Nodes} nodes */
+  /** @param {import("../cluster/nodes.js").Nodes} nodes */
   constructor(nodes) {
     this.#nodes = nodes;
   }
 
   /**
    * inNewest returns the takes of the newest run of a thread, oldest first.
-   * @param {import("../history.js").Thread} thread
+   * @param {import("../cluster/history.js").Thread} thread
    * @param {AbortSignal} [signal]
    */
   async inNewest({ runs: [run], hasNewerRuns }, signal) {
@@ -102,7 +102,7 @@ export class Overlap {
  * splitAt returns what a chat shows before and after an answer of a run with takes. The later answers are not in it, because
  * the chat streams them next.
  * @param {Reply} reply
- * @param {import("../history.js").Branch} branch with all that the run has written
+ * @param {import("../cluster/history.js").Branch} branch with all that the run has written
  * @param {Take} [first] the first take, if the run is open. Its calls in earlier answers can still get their results
  */
 export function splitAt({ messageId }, branch, first) {

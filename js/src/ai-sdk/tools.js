@@ -1,5 +1,5 @@
 import { StepFailed } from "../steps/errors.js";
-import { encode } from "../steps/values.js";
+import { encode } from "../values.js";
 import { outputMetadata } from "./marks.js";
 
 /** @typedef {import("./loop.js").Loop} Loop */

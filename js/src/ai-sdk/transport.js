@@ -1,11 +1,11 @@
 // A ChatTransport of the AI SDK. The id of a chat is the id of its thread.
-import { checkOptions, warnOfOptions } from "../option-names.js";
+import { checkOptions, warnOfOptions } from "../options/names.js";
 import { Conversation } from "./conversation.js";
 import { Watcher } from "./watcher.js";
 
 /**
  * chatTransport returns the transport for `useChat`. ai-sdk.d.ts describes it.
- * @param {import("../client.js").Client} log
+ * @param {import("../client/client.js").Client} log
  * @param {unknown[]} extra
  */
 export function chatTransport(log, ...extra) {

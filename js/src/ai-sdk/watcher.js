@@ -1,14 +1,14 @@
-import { copiesOf } from "../copies.js";
-import { readBranch, readThread } from "../history.js";
-import { runPath } from "../nodes.js";
-import { follow } from "../tail.js";
+import { copiesOf } from "../cluster/copies.js";
+import { readBranch, readThread } from "../cluster/history.js";
+import { runPath } from "../cluster/nodes.js";
+import { follow } from "../cluster/tail.js";
 import { Given } from "./edits.js";
 import { eventAt, replyOf } from "./request.js";
 import { replyAfter, splitAt } from "./takes.js";
 import { sameCall, toUIMessages } from "./ui-messages.js";
 
 /**
- * @typedef {import("../history.js").Thread} Thread
+ * @typedef {import("../cluster/history.js").Thread} Thread
  * @typedef {import("./request.js").Reply} Reply
  * @typedef {() => void} Update changes the chat. It is called only if no request has changed since the thread was read
  */
@@ -36,7 +36,7 @@ export class Watcher {
   #queued = [];
 
   /**
-   * @param {import("../client.js").Client} log
+   * @param {import("../client/client.js").Client} log
    * @param {import("./conversation.js").Conversation} conversation
    * @param {any} chat a Chat, or what `useChat` returns. Only its functions are up to date
    * @param {import("../../ai-sdk.js").WatchOptions} options

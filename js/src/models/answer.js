@@ -1,6 +1,6 @@
 // The answer of a model: how it is read, what is stored of it, and how it is rebuilt. docs/internals/storage.md has the stored form.
-import { shortIdOf } from "../call-ids.js";
-import { asSent } from "../history.js";
+import { asSent } from "../cluster/history.js";
+import { shortIdOf } from "../conversation/call-ids.js";
 import { throwErrorIn } from "./failure.js";
 import { isObject, objectsIn, sum } from "./format.js";
 import { framesOf } from "./sse.js";

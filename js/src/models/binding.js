@@ -1,8 +1,8 @@
 // Whose request or tool call this is. A queue begins its next job in the async context of the job that has just ended. If runs share
 // the queue, an answer would go into the conversation of another user. So the program names the run.
-import { wrong } from "../options.js";
-import { workingAgents } from "../steps/agents.js";
-import { currentMarks, fixedTo, isBound, scopeAt } from "../steps/current.js";
+import { wrong } from "../options/checks.js";
+import { currentMarks, fixedTo, isBound, scopeAt } from "../runtime/current.js";
+import { workingAgents } from "../runtime/working-agents.js";
 import { markMember } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
 
@@ -22,7 +22,7 @@ export function marksOf(what, owner) {
   return owner[markMember] ? [owner[markMember]] : [];
 }
 
-/** @type {<F extends (...args: any[]) => any>(marks: import("../steps/current.js").Mark[], fn: F) => F} */
+/** @type {<F extends (...args: any[]) => any>(marks: import("../runtime/current.js").Mark[], fn: F) => F} */
 export function bound(marks, fn) {
   for (const { run } of marks.slice(-1)) named.add(run);
   return fixedTo({ marks, job: "bound" }, fn);

@@ -1,10 +1,10 @@
 // A run can end before the tool of a call has run, usually to ask for an approval. A later run then gives that call its result.
-import { shortIdOf } from "../call-ids.js";
+import { asSent } from "../cluster/history.js";
+import { shortIdOf } from "../conversation/call-ids.js";
 import { hasCode } from "../error.js";
-import { asSent } from "../history.js";
-import { workingAgents } from "../steps/agents.js";
+import { resultEvent } from "../events.js";
+import { workingAgents } from "../runtime/working-agents.js";
 import { StepFailed } from "../steps/errors.js";
-import { resultEvent } from "../steps/events.js";
 import { escaped } from "../steps/scope.js";
 import { objectsIn, parsed, textIn } from "./format.js";
 
@@ -75,7 +75,7 @@ export async function unansweredQuestionAbout(steps, id) {
 
 /**
  * statesOf returns the call and the state of each question of the branch.
- * @param {import("../questions.js").Asked[]} interrupts
+ * @param {import("../conversation/questions.js").Asked[]} interrupts
  * @param {Json[]} answers of this run
  * @param {Json[]} calls the newest first, because a provider can use an id again
  */
@@ -103,7 +103,7 @@ function stateOf(status, answer) {
  * the log has them. That is a step, because a new host would also find the results that have come later.
  * @param {Steps} steps
  * @param {import("../steps/scope.js").Scope} scope
- * @returns {Promise<import("../history.js").Position | undefined>}
+ * @returns {Promise<import("../cluster/history.js").Position | undefined>}
  */
 export async function settleCalls(steps, scope) {
   const calls = await earlierCallsOf(steps);

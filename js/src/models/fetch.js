@@ -1,9 +1,9 @@
-import { checkOptions } from "../option-names.js";
-import { flagOf, wrong } from "../options.js";
-import { turn } from "../pause.js";
-import { beforeAgents } from "../steps/agents.js";
+import { flagOf, wrong } from "../options/checks.js";
+import { checkOptions } from "../options/names.js";
+import { turn } from "../platform/pause.js";
+import { followsAwait, isBound } from "../runtime/current.js";
+import { beforeAgents } from "../runtime/working-agents.js";
 import { stepOptionsOf } from "../steps/arguments.js";
-import { followsAwait, isBound } from "../steps/current.js";
 import { warnOnce } from "../warnings.js";
 import { bound, callerOf, endedText, marksOf, warnIfUnbound } from "./binding.js";
 import { mistake, tooLate } from "./failure.js";

@@ -3,7 +3,7 @@
 /**
  * @typedef {Record<string, any>} Json
  * @typedef {Object} Piece something that the model says
- * @property {import("../steps/events.js").Kind} kind
+ * @property {import("../events.js").Kind} kind
  * @property {unknown} [text]
  * @property {string | number} [block] a piece of another block begins another message
  * @property {string} [signature] of Anthropic's thinking

@@ -1,7 +1,7 @@
 // The conversation for the next request. The cluster exports it for Chat Completions and for Anthropic. The other forms follow from the first.
-import { filesOf, withNotes } from "../attachments.js";
-import { checkOptions } from "../option-names.js";
-import { flagOf, wrong } from "../options.js";
+import { filesOf, withNotes } from "../conversation/attachments.js";
+import { flagOf, wrong } from "../options/checks.js";
+import { checkOptions } from "../options/names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { settleCalls, takeResults } from "./earlier-calls.js";
 import { textIn } from "./format.js";

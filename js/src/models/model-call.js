@@ -1,9 +1,9 @@
-import { markOf } from "../attachments.js";
-import { pause } from "../pause.js";
-import { shared, sharedController } from "../signals.js";
+import { markOf } from "../conversation/attachments.js";
+import { pause } from "../platform/pause.js";
+import { shared, sharedController } from "../platform/signals.js";
+import { withTexts } from "../records/shared-texts.js";
+import { isJob } from "../runtime/current.js";
 import { StepFailed, textOf } from "../steps/errors.js";
-import { isJob } from "../steps/current.js";
-import { withTexts } from "../steps/shared-texts.js";
 import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from "./answer.js";
 import { anthropic } from "./anthropic.js";
 import { earlierCallsOf } from "./earlier-calls.js";

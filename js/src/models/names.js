@@ -1,7 +1,7 @@
 // The names of the steps of model calls. A new host must find each answer again, although a clock or a deploy can change a request,
 // and although parallel calls come in no fixed order.
-import { digest } from "../digest.js";
-import { pause } from "../pause.js";
+import { digest } from "../platform/digest.js";
+import { pause } from "../platform/pause.js";
 import { warnOnce } from "../warnings.js";
 import { failRun } from "./failure.js";
 

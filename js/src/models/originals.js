@@ -19,7 +19,7 @@ const parallelReads = 8;
 /**
  * withOriginals returns the items of an export with the stored answers of one model. It changes the results of their calls.
  * @param {Json[]} exported
- * @param {{ form: PromptForm, model: string, conversation: Json[], earlier: import("../earlier-records.js").EarlierRecords }} sources
+ * @param {{ form: PromptForm, model: string, conversation: Json[], earlier: import("../conversation/earlier-records.js").EarlierRecords }} sources
  */
 export async function withOriginals(exported, { form, model, conversation, earlier }) {
   const speeches = speechesIn(form, exported, conversation), names = [model, form.nameInPath?.(model)], usedIds = new Set();
@@ -99,7 +99,7 @@ const writersOf = (id) => [...id.matchAll(/(?=-\d+-\d+)/g)].map(({ index }) => i
 
 /**
  * readAnswers returns the stored answers of the runs that have written some messages.
- * @param {import("../earlier-records.js").EarlierRecords} earlier
+ * @param {import("../conversation/earlier-records.js").EarlierRecords} earlier
  * @param {Json[]} messages
  * @returns {Promise<Answer[]>}
  */

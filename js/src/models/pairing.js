@@ -1,5 +1,5 @@
 // If a tool cannot tell which call it answers, the next request does: it has the result of each call.
-import { resultEvent } from "../steps/events.js";
+import { resultEvent } from "../events.js";
 import { canonical } from "./format.js";
 
 /** The calls of one run. */

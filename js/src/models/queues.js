@@ -1,6 +1,6 @@
 // Keeps the jobs of p-queue 6 in their runs, for the programs that do not name their run. Do not extend it to other queues.
-import { workingAgents } from "../steps/agents.js";
-import { currentMarks, fixedTo, isBound } from "../steps/current.js";
+import { currentMarks, fixedTo, isBound } from "../runtime/current.js";
+import { workingAgents } from "../runtime/working-agents.js";
 import { warnOnce } from "../warnings.js";
 
 /** @type {WeakSet<object>} */

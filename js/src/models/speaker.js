@@ -1,4 +1,4 @@
-import { callEvents } from "../steps/events.js";
+import { callEvents } from "../events.js";
 
 /** Speaker writes one answer of a model into the conversation. */
 export class Speaker {

@@ -1,12 +1,12 @@
 // Tools of libraries that know nothing of runlog. Not all of them tell a tool the id of its call.
-import { shortIdOf } from "../call-ids.js";
-import { digest } from "../digest.js";
+import { asSent } from "../cluster/history.js";
+import { shortIdOf } from "../conversation/call-ids.js";
 import { RunlogError } from "../error.js";
-import { asSent } from "../history.js";
-import { pause } from "../pause.js";
+import { interruptedResult } from "../events.js";
+import { digest } from "../platform/digest.js";
+import { pause } from "../platform/pause.js";
 import { stepOptionsOf, workOf } from "../steps/arguments.js";
 import { StepInterrupted } from "../steps/errors.js";
-import { interruptedResult } from "../steps/events.js";
 import { markMember } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
 import { callerOf, endedText, warnIfUnbound } from "./binding.js";

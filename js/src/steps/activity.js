@@ -1,5 +1,5 @@
 import { RunlogError } from "../error.js";
-import { turn } from "../pause.js";
+import { turn } from "../platform/pause.js";
 import { Count } from "./count.js";
 
 /**
@@ -45,11 +45,11 @@ export class Activity {
   #timer;
 
   /**
-   * @param {import("../hold.js").Hold} hold
+   * @param {import("../holding/hold.js").Hold} hold
    * @param {import("./outbox.js").Outbox} outbox
    * @param {import("./place.js").Place} place
    * @param {AbortSignal} draining
-   * @param {import("../clock.js").Clock} clock
+   * @param {import("../holding/clock.js").Clock} clock
    */
   constructor(hold, outbox, place, draining, clock) {
     this.#clock = clock;
@@ -175,7 +175,7 @@ export class Activity {
 
   /**
    * @param {string} why
-   * @param {import("../hold.js").Wake} [wake]
+   * @param {import("../holding/hold.js").Wake} [wake]
    */
   #release(why, wake) {
     this.#hold.wake = wake;

@@ -12,7 +12,7 @@ export class Admission {
   #refusal;
 
   /**
-   * @param {import("../hold.js").Hold} hold
+   * @param {import("../holding/hold.js").Hold} hold
    * @param {import("./activity.js").Activity} activity
    * @param {AbortSignal} draining
    */

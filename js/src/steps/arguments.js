@@ -1,13 +1,13 @@
 // Checks of what an agent passes to its steps.
-import { agentOf, isDeclared } from "../agents.js";
-import { checkOptions, listOf, refuseUnknown, warnOfOptions, warnOfUnknown } from "../option-names.js";
-import { checkCount, checkDuration, checkName, limitOf, timeoutOf, wrong } from "../options.js";
-import { shared } from "../signals.js";
-import { plainJson } from "./values.js";
+import { agentOf, isDeclared } from "../client/agents.js";
+import { checkCount, checkDuration, checkName, limitOf, timeoutOf, wrong } from "../options/checks.js";
+import { checkOptions, listOf, refuseUnknown, warnOfOptions, warnOfUnknown } from "../options/names.js";
+import { shared } from "../platform/signals.js";
+import { plainJson } from "../values.js";
 
 /**
  * @typedef {import("./waiter.js").Awaited} Awaited
- * @typedef {import("../clock.js").Clock} Clock
+ * @typedef {import("../holding/clock.js").Clock} Clock
  */
 
 /** A duration of more than 31 years is a time that was meant as a Date. */
@@ -123,7 +123,7 @@ function childOf(method, input, { agent, limit, metadata }) {
 
 /**
  * optionsOf refuses unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
- * @param {import("../option-names.js").Taker} taker
+ * @param {import("../options/names.js").Taker} taker
  * @param {string} what
  * @param {unknown} value
  */
@@ -164,7 +164,7 @@ function durationOf(what, ms) {
 /**
  * usageOf checks the tokens that a step reports.
  * @param {any} usage
- * @returns {import("./ending.js").Usage}
+ * @returns {import("../records/ending.js").Usage}
  */
 export function usageOf(usage) {
   if (typeof usage !== "object" || usage === null || Array.isArray(usage)) throw wrong("the argument of usage", "an object with model and inputTokens", usage);

@@ -1,15 +1,15 @@
-import { digest } from "../digest.js";
-import { write } from "../written.js";
+import { callEvents, isStepRecord, stepRecord, withdrawal } from "../events.js";
+import { write } from "../holding/written.js";
+import { digest } from "../platform/digest.js";
+import { sums } from "../records/ending.js";
+import { needsSharing, withReferences } from "../records/shared-texts.js";
+import { toldIn } from "../records/told.js";
 import { usageOf } from "./arguments.js";
-import { sums } from "./ending.js";
-import { callEvents, isStepRecord, stepRecord, withdrawal } from "./events.js";
 import { markMember } from "./scope.js";
-import { needsSharing, withReferences } from "./shared-texts.js";
-import { toldIn } from "./told.js";
 
 /**
- * @typedef {import("./events.js").Kind} Kind
- * @typedef {import("./events.js").Metadata} Metadata
+ * @typedef {import("../events.js").Kind} Kind
+ * @typedef {import("../events.js").Metadata} Metadata
  */
 
 /** Attempt is one call of the function of a step. It streams the messages, and collects the other events for the record. */
@@ -25,10 +25,10 @@ export class Attempt {
   #told;
   /** Why the log has refused a live event. @type {unknown} */
   refused;
-  /** The tokens that the function has used itself. @type {import("./ending.js").Usage[]} */
+  /** The tokens that the function has used itself. @type {import("../records/ending.js").Usage[]} */
   usage = [];
   #began = performance.now();
-  /** The members of the record that say what the attempt has cost. `close` sets them. @type {{ tookMs?: number, usage?: import("./ending.js").Usage[] }} */
+  /** The members of the record that say what the attempt has cost. `close` sets them. @type {{ tookMs?: number, usage?: import("../records/ending.js").Usage[] }} */
   cost = {};
   /** What the record of a failure says about the prompt of a model call. @type {object | undefined} */
   mark;

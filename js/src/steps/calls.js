@@ -1,8 +1,8 @@
-import { turn } from "../pause.js";
-import { lookUpCalls } from "../rejections.js";
+import { lookUpCalls } from "../cluster/rejections.js";
+import { turn } from "../platform/pause.js";
 
 /**
- * @typedef {{ key: string, ended: boolean, endedAt?: number, value?: unknown, error?: string, runId?: string, code?: string, cause?: import("./failure.js").Cause }} Child what the cluster says about a call
+ * @typedef {{ key: string, ended: boolean, endedAt?: number, value?: unknown, error?: string, runId?: string, code?: string, cause?: import("../records/failure.js").Cause }} Child what the cluster says about a call
  * @typedef {{ key: string, json: string, resolve: (child: Child) => void, reject: (why: unknown) => void }} Unsent
  */
 
@@ -17,7 +17,7 @@ export class Calls {
   #unsent = [];
   #sending = false;
 
-  /** @param {import("../hold.js").Hold} hold */
+  /** @param {import("../holding/hold.js").Hold} hold */
   constructor(hold) {
     this.#hold = hold;
   }

@@ -1,9 +1,9 @@
 import { hasCode } from "../error.js";
-import { turn } from "../pause.js";
+import { stepRecord } from "../events.js";
+import { write } from "../holding/written.js";
+import { turn } from "../platform/pause.js";
 import { warnOnce } from "../warnings.js";
-import { write } from "../written.js";
 import { Abandoned } from "./errors.js";
-import { stepRecord } from "./events.js";
 
 /** @typedef {import("./performer.js").Task} Task */
 
@@ -18,7 +18,7 @@ export class Inbox {
   #last = Promise.resolve();
 
   /**
-   * @param {import("../hold.js").Hold} hold
+   * @param {import("../holding/hold.js").Hold} hold
    * @param {import("./outbox.js").Outbox} outbox
    */
   constructor(hold, outbox) {

@@ -1,8 +1,8 @@
-import { flagOf, timeoutOf } from "../options.js";
-import { childController } from "../signals.js";
+import { timeoutCode } from "../events.js";
+import { flagOf, timeoutOf } from "../options/checks.js";
+import { childController } from "../platform/signals.js";
+import { blame, causeIn, standInFor } from "../records/failure.js";
 import { StepFailed, textOf } from "./errors.js";
-import { timeoutCode } from "./events.js";
-import { blame, causeIn, standInFor } from "./failure.js";
 
 /** @typedef {import("./scope.js").Scope} Scope */
 

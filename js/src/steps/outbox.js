@@ -1,6 +1,6 @@
-import { isRefusedEvent } from "../hold.js";
-import { batches, checkOneAppend, write } from "../written.js";
-import { stepRecord } from "./events.js";
+import { stepRecord } from "../events.js";
+import { isRefusedEvent } from "../holding/hold.js";
+import { batches, checkOneAppend, write } from "../holding/written.js";
 
 /**
  * @typedef {Object} Speaker a step that streams live events
@@ -24,7 +24,7 @@ export class Outbox {
   #last = Promise.resolve();
   /** The live events of the last append in the line, until that append begins. @type {Live[] | undefined} */
   #waiting;
-  /** Is set while `waiting` has only text, and nobody waits for it. @type {import("../pace.js").Ticket | undefined} */
+  /** Is set while `waiting` has only text, and nobody waits for it. @type {import("../cluster/pace.js").Ticket | undefined} */
   #ticket;
   #hasBegun = false;
   /** The start records that go with the next append. @type {string[]} */
@@ -34,7 +34,7 @@ export class Outbox {
   /** The number of deferred records that have joined the line, and are not in the log. */
   #underway = 0;
 
-  /** @param {import("../hold.js").Hold} hold */
+  /** @param {import("../holding/hold.js").Hold} hold */
   constructor(hold) {
     this.#hold = hold;
   }

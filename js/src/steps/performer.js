@@ -1,8 +1,8 @@
-import { digest } from "../digest.js";
+import { firstRunOf } from "../cluster/history.js";
 import { RunlogError } from "../error.js";
-import { firstRunOf } from "../history.js";
+import { digest } from "../platform/digest.js";
+import { outcomeOf, storeCopy, storeInterruption } from "../records/record.js";
 import { Abandoned } from "./errors.js";
-import { outcomeOf, storeCopy, storeInterruption } from "./record.js";
 
 /**
  * @typedef {Object} Call one call of a step
@@ -19,21 +19,21 @@ import { outcomeOf, storeCopy, storeInterruption } from "./record.js";
  * @property {boolean} [pulled] it only goes on while code outside it reads its progress, and that code can call steps
  * @property {boolean} [doubtful] it may be inside another step, although its scope is not
  * @property {string} [callId] of a tool
- * @property {(value: any) => import("./ending.js").Usage[]} [usageOf] finds the tokens in a result that an older version has stored
- * @property {import("./context.js").Watch} [watch]
- * @property {import("./races.js").Audience} [audience] of an inbox without a signal
+ * @property {(value: any) => import("../records/ending.js").Usage[]} [usageOf] finds the tokens in a result that an older version has stored
+ * @property {import("../context/context.js").Watch} [watch]
+ * @property {import("../runtime/races.js").Audience} [audience] of an inbox without a signal
  * @property {boolean} [isDecided] the result of an inbox is on its way to the log
- * @typedef {import("./record.js").Subject & Call} Task
+ * @typedef {import("../records/record.js").Subject & Call} Task
  */
 
 /**
  * @typedef {Object} Start where a step stands that has no outcome in this run
- * @property {import("./past.js").Past} past with the records of the step of an earlier run that it continues
+ * @property {import("../records/past.js").Past} past with the records of the step of an earlier run that it continues
  * @property {import("./scope.js").Origin} [origin] of that step
  * @property {object} begin the members of its next `begin`
  * @property {() => Promise<string>} key
- * @typedef {import("./past.js").Finished} Finished
- * @typedef {import("./earlier.js").EarlierStep} EarlierStep
+ * @typedef {import("../records/past.js").Finished} Finished
+ * @typedef {import("../records/earlier.js").EarlierStep} EarlierStep
  */
 
 /** Performer decides what a step does: it returns a record, is interrupted, waits, or runs its function. */
@@ -42,8 +42,8 @@ export class Performer {
 
   /**
    * @param {Object} parts
-   * @param {import("../hold.js").Hold} parts.hold
-   * @param {import("./journal.js").Journal} parts.journal
+   * @param {import("../holding/hold.js").Hold} parts.hold
+   * @param {import("../records/journal.js").Journal} parts.journal
    * @param {import("./outbox.js").Outbox} parts.outbox
    * @param {AbortController} parts.path
    * @param {import("./admission.js").Admission} parts.admission

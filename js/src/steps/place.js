@@ -1,5 +1,5 @@
 import { hasCode } from "../error.js";
-import { pause } from "../pause.js";
+import { pause } from "../platform/pause.js";
 
 /**
  * Place is what a claimed run counts for: the `concurrency` of its host, and its `limit`. A run gives both up while it only
@@ -11,7 +11,7 @@ export class Place {
   /** @type {Promise<void>} */
   #last = Promise.resolve();
 
-  /** @param {import("../hold.js").Hold} hold */
+  /** @param {import("../holding/hold.js").Hold} hold */
   constructor(hold) {
     this.#hold = hold;
   }

@@ -1,4 +1,4 @@
-import { turn } from "../pause.js";
+import { turn } from "../platform/pause.js";
 
 /** So many calls that follow one another are rejected. That is enough for nested `finally` blocks. */
 const maxRounds = 20;

@@ -1,11 +1,11 @@
+import { timeoutCode } from "../events.js";
+import { errorOf } from "../records/failure.js";
+import { storeCutOff, storeError, storeInterruption, storeRetry, storeValue } from "../records/record.js";
+import { Timeout } from "../runtime/timeout.js";
 import { Attempt } from "./attempt.js";
 import { StepFailed, keepThrown, unstoredCode } from "./errors.js";
-import { timeoutCode } from "./events.js";
-import { errorOf } from "./failure.js";
-import { storeCutOff, storeError, storeInterruption, storeRetry, storeValue } from "./record.js";
 import { delayOf, triesAgain } from "./retry.js";
 import { Scope } from "./scope.js";
-import { Timeout } from "./timeout.js";
 
 /**
  * @typedef {import("./performer.js").Task} Task
@@ -15,7 +15,7 @@ import { Timeout } from "./timeout.js";
  * @property {Scope} inner
  * @property {Timeout} [timeout]
  * @property {number} failures of the attempts before it
- * @property {import("./past.js").Finished["context"]} [context] what it has changed
+ * @property {import("../records/past.js").Finished["context"]} [context] what it has changed
  * @typedef {{ value?: unknown, retry?: { until: number, hasSteps: boolean } }} End
  */
 
@@ -36,9 +36,9 @@ export class Runner {
   /**
    * @param {Object} parts
    * @param {import("./steps.js").Steps} parts.steps
-   * @param {import("../hold.js").Hold} parts.hold
-   * @param {import("../clock.js").Clock} parts.clock
-   * @param {import("./journal.js").Journal} parts.journal
+   * @param {import("../holding/hold.js").Hold} parts.hold
+   * @param {import("../holding/clock.js").Clock} parts.clock
+   * @param {import("../records/journal.js").Journal} parts.journal
    * @param {import("./outbox.js").Outbox} parts.outbox
    * @param {import("./admission.js").Admission} parts.admission
    * @param {import("./place.js").Place} parts.place
@@ -204,7 +204,7 @@ export class Runner {
   /**
    * throw throws the failure that was just stored, when it is its turn.
    * @param {Task} task
-   * @param {import("./past.js").Finished} record
+   * @param {import("../records/past.js").Finished} record
    * @param {unknown} thrown
    * @returns {Promise<never>}
    */

@@ -1,15 +1,15 @@
-import { turn } from "../pause.js";
+import { turn } from "../platform/pause.js";
+import { enter } from "../runtime/current.js";
+import { Races } from "../runtime/races.js";
 import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./arguments.js";
 import { Count } from "./count.js";
-import { enter } from "./current.js";
 import { StepInterrupted } from "./errors.js";
-import { Races } from "./races.js";
 import { Refusals } from "./refusals.js";
 
 /**
  * @typedef {import("./steps.js").Steps} Steps
  * @typedef {import("./attempt.js").Attempt} Attempt
- * @typedef {import("./ending.js").Note} Note
+ * @typedef {import("../records/ending.js").Note} Note
  */
 
 /** The member of an agent's context that has its steps. */
@@ -31,9 +31,9 @@ export function scopeOf(run) {
  * @typedef {Object} Outer the step whose function is a scope
  * @property {Scope} parent
  * @property {string} name the numbered name
- * @property {import("./past.js").Past} past
+ * @property {import("../records/past.js").Past} past
  * @property {Origin} [origin] if it is a tool that continues one of an earlier run, or is inside such a tool
- * @property {import("./context.js").Watch} [watch]
+ * @property {import("../context/context.js").Watch} [watch]
  * @property {boolean} [isModelCall] an adapter calls a model in it
  * @typedef {{ runId: string, name: string }} Origin where a step first began. Its key comes from there
  * @typedef {Object} Options of a step
@@ -44,14 +44,14 @@ export function scopeOf(run) {
  * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
  * @property {boolean} [exact] the result keeps Dates, Maps and similar values
  * @property {boolean} [doubtful] the caller may be inside another step
- * @property {import("./context.js").Watch} [watch]
+ * @property {import("../context/context.js").Watch} [watch]
  */
 
 /** Scope is the agent, or the function of one step. It numbers the names of the steps directly inside it. */
 export class Scope {
   #steps;
   #entered = performance.now();
-  /** @type {import("./order.js").Order | undefined} */
+  /** @type {import("../records/order.js").Order | undefined} */
   #order;
   /** @type {Map<string, number>} */
   #counts = new Map();
@@ -128,7 +128,7 @@ export class Scope {
    * @template T
    * @param {string} name
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {Options & { streams?: boolean, pulled?: boolean, callId?: string, recall?: import("./record.js").Recall } & Pick<import("./performer.js").Call, "usageOf" | "onAbandoned">} [options] `streams`: code
+   * @param {Options & { streams?: boolean, pulled?: boolean, callId?: string, recall?: import("../records/record.js").Recall } & Pick<import("./performer.js").Call, "usageOf" | "onAbandoned">} [options] `streams`: code
    * outside the step sees its progress. `pulled`: it waits for that code. `callId`: it is the tool of this call, but stores no result for it. `recall` is
    * called only on a later host
    * @returns {Promise<T>}
@@ -143,7 +143,7 @@ export class Scope {
    * @template T
    * @param {string} callId
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {Options & { metadata?: (value: unknown) => import("./events.js").Metadata | undefined }} [options]
+   * @param {Options & { metadata?: (value: unknown) => import("../events.js").Metadata | undefined }} [options]
    * @returns {Promise<T>}
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, ...options } = {}) {
@@ -229,7 +229,7 @@ export class Scope {
 
   /**
    * restoreEarlier gives a context the changes of the tools that an earlier run has finished after an answer.
-   * @param {import("./context.js").Context} context
+   * @param {import("../context/context.js").Context} context
    */
   restoreEarlier(context) {
     context.restoreEarlier(this.#steps.takeEarlierTools());
@@ -279,7 +279,7 @@ export class Scope {
   /**
    * forUsers returns the public methods that start steps.
    * @param {boolean} [doubtful]
-   * @returns {import("../client.js").Runner}
+   * @returns {import("../client/client.js").Runner}
    */
   forUsers(doubtful) {
     return {

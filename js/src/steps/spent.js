@@ -1,10 +1,10 @@
-import { runPath } from "../nodes.js";
+import { runPath } from "../cluster/nodes.js";
 
 /**
  * spentSoFar returns the tokens of a run, with those of its children that have ended.
- * @param {import("../nodes.js").Nodes} nodes
+ * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {string} runId
- * @param {import("./ending.js").Usage[]} own as the host has counted them
+ * @param {import("../records/ending.js").Usage[]} own as the host has counted them
  * @param {AbortSignal} signal
  * @returns {Promise<import("../../index.js").UsageSoFar>}
  */

@@ -1,30 +1,32 @@
-import { readRejected } from "../attachments.js";
-import { Clock } from "../clock.js";
-import { EarlierRecords } from "../earlier-records.js";
+import { readExport, readInput, readQuestion } from "../cluster/history.js";
+import { jobsLevel, retriesLevel } from "../cluster/level.js";
+import { runPath } from "../cluster/nodes.js";
+import { readRejected } from "../conversation/attachments.js";
+import { EarlierRecords } from "../conversation/earlier-records.js";
+import { isRestricted, needsOf, restricted } from "../conversation/questions.js";
 import { RunlogError, hasCode } from "../error.js";
-import { readExport, readInput, readQuestion } from "../history.js";
-import { jobsLevel, retriesLevel } from "../level.js";
-import { runPath } from "../nodes.js";
-import { checkOptions, warnOfOptions } from "../option-names.js";
-import { outlasted } from "../hold.js";
-import { pause, turn } from "../pause.js";
-import { isRestricted, needsOf, restricted } from "../questions.js";
-import { sharedController } from "../signals.js";
-import { Spans } from "../tracing.js";
-import { write } from "../written.js";
+import { cancelledResult, resultEvent, stepRecord } from "../events.js";
+import { Clock } from "../holding/clock.js";
+import { outlasted } from "../holding/hold.js";
+import { write } from "../holding/written.js";
+import { checkOptions, warnOfOptions } from "../options/names.js";
+import { pause, turn } from "../platform/pause.js";
+import { sharedController } from "../platform/signals.js";
+import { Spans } from "../platform/tracing.js";
+import { hasOpenCalls, withResults } from "../records/earlier.js";
+import { counted, finishedEvent } from "../records/ending.js";
+import { Journal } from "../records/journal.js";
+import { Order } from "../records/order.js";
+import { currentScope, followAgent, followsAwait, isBound, isJob, remainsOf } from "../runtime/current.js";
+import { SharedNames, checkQuestions } from "../runtime/mistakes.js";
+import { containStrays } from "../runtime/strays.js";
+import { beforeAgents, workingAgents } from "../runtime/working-agents.js";
+import { plainJson } from "../values.js";
 import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
-import { beforeAgents, workingAgents } from "./agents.js";
 import { expiryOf, nameOf } from "./arguments.js";
-import { currentScope, followAgent, followsAwait, isBound, isJob, remainsOf } from "./current.js";
-import { hasOpenCalls, withResults } from "./earlier.js";
-import { counted, finishedEvent } from "./ending.js";
 import { Abandoned } from "./errors.js";
-import { cancelledResult, resultEvent, stepRecord } from "./events.js";
 import { abortedEarlier, untilAborted } from "./inbox.js";
-import { Journal } from "./journal.js";
-import { SharedNames, checkQuestions } from "./mistakes.js";
-import { Order } from "./order.js";
 import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
 import { Place } from "./place.js";
@@ -32,8 +34,6 @@ import { Runner } from "./runner.js";
 import { Scope, escaped, markMember, stepsMember } from "./scope.js";
 import { checkReplay } from "./slow-replays.js";
 import { spentSoFar } from "./spent.js";
-import { containStrays } from "./strays.js";
-import { plainJson } from "./values.js";
 import { Waiter } from "./waiter.js";
 import { Waits } from "./waits.js";
 
@@ -65,7 +65,7 @@ export class Steps {
   #running = new Map();
   /** Whether the source of the run is a function. */
   hasAgent = false;
-  /** @type {WeakMap<import("./current.js").Mark, Scope>} */
+  /** @type {WeakMap<import("../runtime/current.js").Mark, Scope>} */
   scopes = new WeakMap();
   /** @type {(() => void) | undefined} */
   #unfollow;
@@ -79,9 +79,9 @@ export class Steps {
   expectedModels = new Set();
 
   /**
-   * @param {import("../nodes.js").Nodes} nodes
-   * @param {import("../hold.js").Hold} hold
-   * @param {{ input?: Record<string, any>, maxTakeovers: number, maxCutOffs?: number, globalHooks: boolean, draining: AbortSignal, level: import("../level.js").Level, tenant: import("../tenant.js").Tenant }} options
+   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {import("../holding/hold.js").Hold} hold
+   * @param {{ input?: Record<string, any>, maxTakeovers: number, maxCutOffs?: number, globalHooks: boolean, draining: AbortSignal, level: import("../cluster/level.js").Level, tenant: import("../cluster/tenant.js").Tenant }} options
    */
   constructor(nodes, hold, options) {
     this.#nodes = nodes;
@@ -160,7 +160,7 @@ export class Steps {
    * exported returns the conversation up to the question, in the form of a provider.
    * @param {"openai" | "anthropic"} format
    * @param {number} maxChars
-   * @param {import("../history.js").Position} [end] in place of the question
+   * @param {import("../cluster/history.js").Position} [end] in place of the question
    */
   exported(format, maxChars, end) {
     return this.keep(() => readExport(this.#nodes, this.#hold, format, maxChars, end));
@@ -172,7 +172,7 @@ export class Steps {
       ({ ...history, resume: history.interrupts.length > 0 ? (await readInput(this.#nodes, this.#hold))?.resume : [] })));
   }
 
-  /** position returns the present end of the run's log. @returns {Promise<import("../history.js").Position>} */
+  /** position returns the present end of the run's log. @returns {Promise<import("../cluster/history.js").Position>} */
   async position() {
     const { tail } = await this.#nodes.json(runPath(this.runId, "?consistency=linearizable"), { signal: this.#hold.signal, patienceMs: Infinity });
     return { runId: this.runId, at: tail };
@@ -203,7 +203,7 @@ export class Steps {
   /** context returns what steps add to the context of an agent. */
   context() {
     const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#runner.working > 0);
-    return /** @satisfies {import("../client.js").Runner & Pick<import("../../index.js").RecordContext, "interrupt" | "usage"> & Record<symbol, object>} */ ({
+    return /** @satisfies {import("../client/client.js").Runner & Pick<import("../../index.js").RecordContext, "interrupt" | "usage"> & Record<symbol, object>} */ ({
       [stepsMember]: this,
       [markMember]: this.#root.mark,
       step: (name, fn, options) => runner().step(name, fn, options),
@@ -444,7 +444,7 @@ export class Steps {
   /**
    * recall returns a stored outcome when it is its turn.
    * @param {import("./performer.js").Task} task
-   * @param {import("./past.js").Finished} record
+   * @param {import("../records/past.js").Finished} record
    */
   #recall(task, record) {
     return new Promise((resolve, reject) => this.#performer.replay(task, record, (isFailure, outcome) => (isFailure ? reject : resolve)(outcome)));
@@ -453,7 +453,7 @@ export class Steps {
   /**
    * replay is `perform` for a stored outcome. Each wake repeats all steps of a run, and promises are most of that cost.
    * @param {import("./performer.js").Task} task
-   * @param {import("./past.js").Finished} record
+   * @param {import("../records/past.js").Finished} record
    */
   #replay(task, record) {
     task.scope.order.call(task.name, task.streams);

@@ -1,11 +1,11 @@
+import { endingsLevel, jobsLevel } from "../cluster/level.js";
 import { hasCode } from "../error.js";
-import { isRefusedEvent } from "../hold.js";
-import { endingsLevel, jobsLevel } from "../level.js";
-import { write } from "../written.js";
+import { stepRecord } from "../events.js";
+import { isRefusedEvent } from "../holding/hold.js";
+import { write } from "../holding/written.js";
+import { storeError } from "../records/record.js";
 import { Calls } from "./calls.js";
-import { stepRecord } from "./events.js";
 import { Inbox } from "./inbox.js";
-import { storeError } from "./record.js";
 import { endOf } from "./waits.js";
 
 /**
@@ -16,7 +16,7 @@ import { endOf } from "./waits.js";
  * @property {Child} [call]
  * @typedef {{ input?: object, agent?: string, limit?: object, metadata?: object, timeoutMs?: number, defer?: { on?: string[] } }} Child
  * @typedef {import("./performer.js").Task} Task
- * @typedef {import("./past.js").Finished} Finished
+ * @typedef {import("../records/past.js").Finished} Finished
  */
 
 /** Waiter performs `sleep`, `inbox`, `call` and `defer`. */
@@ -27,10 +27,10 @@ export class Waiter {
 
   /**
    * @param {Object} parts
-   * @param {import("../hold.js").Hold} parts.hold
-   * @param {import("../clock.js").Clock} parts.clock
-   * @param {import("../level.js").Level} parts.level
-   * @param {import("../tenant.js").Tenant} parts.tenant
+   * @param {import("../holding/hold.js").Hold} parts.hold
+   * @param {import("../holding/clock.js").Clock} parts.clock
+   * @param {import("../cluster/level.js").Level} parts.level
+   * @param {import("../cluster/tenant.js").Tenant} parts.tenant
    * @param {import("./outbox.js").Outbox} parts.outbox
    * @param {import("./waits.js").Waits} parts.waits
    */

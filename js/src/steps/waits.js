@@ -1,4 +1,4 @@
-import { pause, turn } from "../pause.js";
+import { pause, turn } from "../platform/pause.js";
 import { Abandoned } from "./errors.js";
 
 /**
@@ -38,11 +38,11 @@ export class Waits {
   #watching;
 
   /**
-   * @param {import("../hold.js").Hold} hold
+   * @param {import("../holding/hold.js").Hold} hold
    * @param {AbortController} path
    * @param {import("./activity.js").Activity} activity
    * @param {import("./place.js").Place} place
-   * @param {import("../clock.js").Clock} clock
+   * @param {import("../holding/clock.js").Clock} clock
    */
   constructor(hold, path, activity, place, clock) {
     this.#clock = clock;
@@ -206,7 +206,7 @@ export class Waits {
 /**
  * endOf returns the end of the wait for a child that has ended.
  * @param {import("./calls.js").Child} child
- * @param {import("../clock.js").Clock} clock
+ * @param {import("../holding/clock.js").Clock} clock
  */
 export const endOf = (child, clock) => ({ at: child.endedAt ? clock.fromLog(child.endedAt) : 0, child });
 

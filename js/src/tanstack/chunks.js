@@ -1,15 +1,15 @@
 // What steps store, in the form that TanStack AI reads.
-import { copiesOf } from "../copies.js";
-import { isRetry, isTaken } from "../history.js";
-import { forModel } from "../instructions.js";
-import { checkOptions } from "../option-names.js";
-import { runPath } from "../nodes.js";
-import { isWithdrawal } from "../steps/events.js";
-import { decode, typesKey } from "../steps/values.js";
+import { copiesOf } from "../cluster/copies.js";
+import { isRetry, isTaken } from "../cluster/history.js";
+import { runPath } from "../cluster/nodes.js";
+import { forModel } from "../conversation/instructions.js";
+import { isWithdrawal } from "../events.js";
+import { checkOptions } from "../options/names.js";
+import { decode, typesKey } from "../values.js";
 
 /**
  * tailChunks yields the events of a run. tanstack.d.ts describes it.
- * @param {import("../client.js").Client} log
+ * @param {import("../client/client.js").Client} log
  * @param {string} runId
  * @param {{ signal?: AbortSignal }} [options]
  * @returns {AsyncGenerator<any, void, void>}

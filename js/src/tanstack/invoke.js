@@ -1,11 +1,11 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
-import { withNotes } from "../attachments.js";
-import { asSent, withNewestAnswers } from "../history.js";
-import { forModel } from "../instructions.js";
-import { refuseMistakes } from "../option-names.js";
-import { isApprovedBy, isRestricted, needsOf, restricted } from "../questions.js";
-import { withResults } from "../steps/earlier.js";
-import { callEvents, resultEvent } from "../steps/events.js";
+import { asSent, withNewestAnswers } from "../cluster/history.js";
+import { withNotes } from "../conversation/attachments.js";
+import { forModel } from "../conversation/instructions.js";
+import { isApprovedBy, isRestricted, needsOf, restricted } from "../conversation/questions.js";
+import { callEvents, resultEvent } from "../events.js";
+import { refuseMistakes } from "../options/names.js";
+import { withResults } from "../records/earlier.js";
 import { LoopSteps } from "../steps/loop-steps.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { toChatMessages } from "./chunks.js";

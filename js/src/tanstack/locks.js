@@ -1,5 +1,5 @@
 import { RunlogError, hasCode } from "../error.js";
-import { drop } from "../leases.js";
+import { drop } from "../holding/leases.js";
 
 /** TanStack claims a run with a lock of this name before it writes the run. */
 const claimOf = "run-driver:";
@@ -7,7 +7,7 @@ const claimOf = "run-driver:";
 /**
  * lockStore gives locks that one holder in the cluster has at a time. The lock that claims a run is the run's lease. So
  * nobody can claim a run while its host is alive.
- * @param {import("../client.js").Client} log
+ * @param {import("../client/client.js").Client} log
  * @param {string} prefix
  */
 export function lockStore(log, prefix) {
@@ -35,7 +35,7 @@ export function lockStore(log, prefix) {
 
 /**
  * claim waits until this process has the run. It returns null if there is no open run.
- * @param {import("../client.js").Client} log
+ * @param {import("../client/client.js").Client} log
  * @param {string} runId
  */
 async function claim(log, runId) {
@@ -52,7 +52,7 @@ async function claim(log, runId) {
 
 /**
  * @template T
- * @param {import("../client.js").Client} log
+ * @param {import("../client/client.js").Client} log
  * @param {string} key
  * @param {(signal: AbortSignal) => Promise<T>} work
  * @returns {Promise<T>}
@@ -81,7 +81,7 @@ class Lock {
   #until = 0;
 
   /**
-   * @param {import("../client.js").Client} log
+   * @param {import("../client/client.js").Client} log
    * @param {string} key
    */
   constructor(log, key) {

@@ -12,7 +12,7 @@ import { Values, nameOf } from "./values.js";
 /**
  * messageStore keeps the saves of a thread. Each save has only what has changed. When most of what was saved is outdated,
  * a save has all messages again, and reading begins there.
- * @param {import("../client.js").Client} log
+ * @param {import("../client/client.js").Client} log
  * @param {string} prefix
  */
 export function messageStore(log, prefix) {

@@ -3,7 +3,7 @@ import { Values, nameOf } from "./values.js";
 
 /**
  * metadataStore keeps each value in a list of its own. The last one counts.
- * @param {import("../nodes.js").Nodes} nodes
+ * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {string} prefix
  */
 export function metadataStore(nodes, prefix) {

@@ -1,11 +1,11 @@
-import { markOf } from "../attachments.js";
-import { digest } from "../digest.js";
-import { unlessAborted } from "../pause.js";
-import { iterate } from "../source.js";
+import { markOf } from "../conversation/attachments.js";
+import { callEvents } from "../events.js";
+import { digest } from "../platform/digest.js";
+import { unlessAborted } from "../platform/pause.js";
+import { longText, withTexts } from "../records/shared-texts.js";
+import { iterate } from "../sources/source.js";
+import { countsOf } from "../sources/usage.js";
 import { StepFailed } from "../steps/errors.js";
-import { callEvents } from "../steps/events.js";
-import { longText, withTexts } from "../steps/shared-texts.js";
-import { countsOf } from "../usage.js";
 import { callNamer, withNumberedCalls } from "./call-ids.js";
 import { Layout } from "./layout.js";
 

@@ -1,12 +1,12 @@
 import { RunlogError, hasCode } from "../error.js";
-import { drop, holdOf } from "../leases.js";
-import { pause } from "../pause.js";
-import { withAllUsage } from "../usage.js";
-import { write } from "../written.js";
+import { drop, holdOf } from "../holding/leases.js";
+import { write } from "../holding/written.js";
+import { pause } from "../platform/pause.js";
+import { withAllUsage } from "../sources/usage.js";
 
 /**
- * @typedef {import("../hold.js").Hold} Hold
- * @typedef {import("../client.js").Client} Log
+ * @typedef {import("../holding/hold.js").Hold} Hold
+ * @typedef {import("../client/client.js").Client} Log
  */
 
 /** Several logs of one run in one process write through one writer. @type {WeakMap<Hold, Writer>} */

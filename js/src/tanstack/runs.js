@@ -1,7 +1,7 @@
+import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
-import { drop, holdOf } from "../leases.js";
-import { runPath } from "../nodes.js";
-import { write } from "../written.js";
+import { drop, holdOf } from "../holding/leases.js";
+import { write } from "../holding/written.js";
 
 /** @typedef {import("../../index.js").RunInfo} RunInfo */
 
@@ -39,7 +39,7 @@ function recordOf(run) {
 
 /**
  * runStore keeps TanStack's records of runs in the runs themselves.
- * @param {import("../client.js").Client} log
+ * @param {import("../client/client.js").Client} log
  */
 export function runStore(log) {
   const tenant = log._tenant;
@@ -71,7 +71,7 @@ export function runStore(log) {
 
   /**
    * end ends a run in the log that only has a record, so that the cluster does not take its host for lost.
-   * @param {import("../hold.js").Hold} hold
+   * @param {import("../holding/hold.js").Hold} hold
    * @param {any} record
    */
   async function end(hold, { status, error }) {

@@ -1,6 +1,6 @@
-import { Context } from "../steps/context.js";
+import { Context } from "../context/context.js";
+import { interruptedResult } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
-import { interruptedResult } from "../steps/events.js";
 import { escaped } from "../steps/scope.js";
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */

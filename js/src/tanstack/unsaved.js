@@ -1,10 +1,10 @@
-import { asSent, readThread } from "../history.js";
-import { runPath } from "../nodes.js";
+import { asSent, readThread } from "../cluster/history.js";
+import { runPath } from "../cluster/nodes.js";
 import { withJsonArguments } from "./chunks.js";
 
 /**
  * lastRun returns the newest run of a thread that has had its turn, with the ids of the cluster.
- * @param {import("../client.js").Client} log
+ * @param {import("../client/client.js").Client} log
  * @param {string} threadId
  * @returns {Promise<import("../../index.js").RunInfo | undefined>}
  */
@@ -15,7 +15,7 @@ export async function lastRun(log, threadId) {
 /**
  * unsavedMessages returns what the log has of a run that was stopped, or that ended without its host. The chat has not
  * saved these messages. It saves the messages of the user before the run begins.
- * @param {import("../client.js").Client} log
+ * @param {import("../client/client.js").Client} log
  * @param {import("../../index.js").RunInfo} run
  * @returns {Promise<any[]>} in TanStack's form
  */

@@ -1,12 +1,12 @@
+import { ForeignAnswer } from "../cluster/foreign.js";
 import { hasCode } from "../error.js";
-import { ForeignAnswer } from "../foreign.js";
 
 /** An offset of a stream is the number of messages before it, in 20 digits. */
 const offsetOf = (/** @type {number} */ count) => String(count).padStart(20, "0");
 
 /**
  * nextOf returns the offset behind an answer of a stream. Each answer of runlog has it.
- * @param {import("../node-http.js").Answer} response
+ * @param {import("../cluster/node-http.js").Answer} response
  */
 async function nextOf(response) {
   const next = response.headers.get("Stream-Next-Offset");
@@ -30,7 +30,7 @@ export class Values {
   #path;
 
   /**
-   * @param {import("../nodes.js").Nodes} nodes
+   * @param {import("../cluster/nodes.js").Nodes} nodes
    * @param {string} name
    */
   constructor(nodes, name) {

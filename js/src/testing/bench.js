@@ -1,4 +1,4 @@
-import { pause } from "../pause.js";
+import { pause } from "../platform/pause.js";
 import { longestSkipMs } from "./cluster.js";
 import { reportOf } from "./report.js";
 

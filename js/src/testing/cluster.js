@@ -4,8 +4,8 @@ import { join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { runlog } from "../../index.js";
-import { problemOf } from "../foreign.js";
-import { wrong } from "../options.js";
+import { problemOf } from "../cluster/foreign.js";
+import { wrong } from "../options/checks.js";
 
 /** The most that one skip can move the time: 400 days. */
 export const longestSkipMs = 400 * 86_400_000;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { checkCount, checkDuration, wrong } from "../options.js";
+import { checkCount, checkDuration, wrong } from "../options/checks.js";
 import { Bench } from "./bench.js";
 import { testCluster } from "./cluster.js";
 import { differenceOf, keysIn } from "./difference.js";

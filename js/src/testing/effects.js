@@ -1,4 +1,4 @@
-import { currentMarks, scopeAt } from "../steps/current.js";
+import { currentMarks, scopeAt } from "../runtime/current.js";
 import { Line } from "./line.js";
 
 /**

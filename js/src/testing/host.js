@@ -1,4 +1,4 @@
-import { holdOf } from "../leases.js";
+import { holdOf } from "../holding/leases.js";
 import { stepsMember } from "../steps/scope.js";
 import { Probe } from "./probe.js";
 

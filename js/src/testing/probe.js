@@ -1,5 +1,5 @@
 import { RunlogError } from "../error.js";
-import { unlessAborted } from "../pause.js";
+import { unlessAborted } from "../platform/pause.js";
 import { StepFailed } from "../steps/errors.js";
 import { Line } from "./line.js";
 
@@ -28,7 +28,7 @@ export class Probe {
   keys = [];
 
   /**
-   * @param {import("../hold.js").Hold} hold
+   * @param {import("../holding/hold.js").Hold} hold
    * @param {import("../steps/steps.js").Steps} steps
    * @param {(point: Point) => void} reached may call `crash`
    */

@@ -1,5 +1,5 @@
 // What a trial has left behind, without the ids that are new in each trial.
-import { runPath } from "../nodes.js";
+import { runPath } from "../cluster/nodes.js";
 import { textOf } from "../steps/errors.js";
 
 /**

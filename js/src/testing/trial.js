@@ -1,8 +1,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
-import { wrong } from "../options.js";
-import { isSource } from "../source.js";
+import { wrong } from "../options/checks.js";
+import { isSource } from "../sources/source.js";
 import { textOf } from "../steps/errors.js";
 import { stepsMember } from "../steps/scope.js";
 import { Effects } from "./effects.js";
@@ -59,7 +59,7 @@ export class Trial {
   constructor(url, subject, diesAt = () => false) {
     this.#subject = subject;
     this.#diesAt = diesAt;
-    this.log = /** @type {import("../client.js").Client} */ (/** @type {unknown} */ (new Runlog(url, { leaseMs: 600_000, takeoverMs: 600_000 })));
+    this.log = /** @type {import("../client/client.js").Client} */ (/** @type {unknown} */ (new Runlog(url, { leaseMs: 600_000, takeoverMs: 600_000 })));
     /** What the ids of all its runs and threads begin with. */
     this.prefix = `${crypto.randomUUID().slice(0, 8)}:`;
     this.threadId = `${this.prefix}thread`;

@@ -1,0 +1,48 @@
+// What a bundler makes of the package.
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { gzipSync } from "node:zlib";
+import { build } from "esbuild";
+import { cluster, log } from "../../js/tests/shared-cluster.js";
+
+/** The folders that a page may need. All others are for hosts. */
+const pageFolders = ["ai-sdk", "client", "cluster", "conversation", "options", "platform", "tanstack"];
+
+/** bundle returns the code of a module, the folders of the package that it comes from, and its exports. @param {string} contents */
+async function bundle(contents) {
+  const { outputFiles: [{ text }], metafile } = await build({ stdin: { contents, resolveDir: import.meta.dirname }, bundle: true, minify: true, format: "esm", write: false, metafile: true });
+  const folders = Object.keys(Object.values(metafile.outputs)[0].inputs).flatMap((path) => /src\/([\w-]+)\//.exec(path)?.[1] ?? []);
+  return { text, folders: [...new Set(folders)], exports: await import(`data:text/javascript,${encodeURIComponent(text)}`) };
+}
+
+const adapters = {
+  "no framework": "",
+  "the AI SDK": 'export { chatTransport, toUIMessages } from "@runlog/client/ai-sdk";',
+  "TanStack AI": 'export { tailChunks, toChatMessages } from "@runlog/client/tanstack";',
+};
+
+for (const [name, adapter] of Object.entries(adapters)) {
+  it(`a page with ${name} has no code of a host, and at most 40 kB with gzip`, async (t) => {
+    const { text, folders, exports } = await bundle(`export * from "@runlog/client/page"; ${adapter}`), { length } = gzipSync(text);
+    t.diagnostic(`${text.length} bytes, ${length} with gzip`);
+    assert.deepEqual([folders.includes("cluster"), folders.filter((folder) => !pageFolders.includes(folder))], [true, []]);
+    assert.ok(length <= 40_000, `${length} bytes`);
+
+    const page = exports.runlog(cluster.urls), agent = crypto.randomUUID();
+    t.after(() => log.close());
+    void log.serve((run) => run.step("double", () => 2 * run.input.n), { agent, result: true });
+    assert.equal(await page.result((await page.ask({ n: 21 }, { agent })).runId), 42);
+  });
+}
+
+it("a second copy of the package works with the runs of the first one", async () => {
+  const { exports: copy } = await bundle('export { runlog } from "@runlog/client"; export { fetchFor } from "@runlog/client/models";');
+  const fetch = async () => Response.json({ choices: [{ index: 0, message: { role: "assistant", content: "Hello" }, finish_reason: "stop" }] });
+  const { threadId, done } = await log.record(async (run) => {
+    await copy.fetchFor(run, { fetch })("http://model.test/v1/chat/completions", { method: "POST", body: '{"model":"m","messages":[]}' });
+    const withoutNodes = copy.runlog(cluster.urls, { holder: log.holder, fetch: () => assert.fail("the copy does not know the run") });
+    await assert.rejects(withoutNodes.record(() => {}, { runId: run.runId }), { code: "lease_held" });
+  });
+  assert.equal((await done).error, undefined);
+  assert.deepEqual((await log.history(threadId)).messages.map(({ content }) => content), ["Hello"]);
+});

@@ -1,0 +1,85 @@
+import { copiesOf } from "../cluster/copies.js";
+import { claimsLevel, endingsLevel, jobsLevel, retriesLevel } from "../cluster/level.js";
+import { isTransient, runPath } from "../cluster/nodes.js";
+import { hasCode } from "../error.js";
+import { checkName, flagOf, limitOf, priorityOf, timeOfDate, timeoutOf, wrong } from "../options/checks.js";
+import { warnOfEmptied } from "../values.js";
+import { warnOnce } from "../warnings.js";
+import { agentOf, isDeclared } from "./agents.js";
+import { attachmentsOf, checkAttachments, naming } from "./input-files.js";
+
+/** @typedef {import("../../index.js").AskOptions<string | import("../../index.js").Agent>} AskOptions */
+
+const queueing = ["enqueue", "interrupt"];
+
+/**
+ * ask creates a run without a host.
+ * @param {import("./client.js").Client} log
+ * @param {object} input
+ * @param {AskOptions} options
+ */
+export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, input, { key: given, signal, ...options }) {
+  const key = keyOf(given);
+  if (isDeclared(input)) throw new TypeError("runlog: give the agent as an option, as in ask(input, { agent })");
+  warnOfEmptied("the input of ask", input);
+  const attachments = attachmentsOf(input);
+  checkAttachments(attachments);
+  const waiting = waitingOf(options);
+  const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs);
+  const keepWaiting = flagOf("keepWaiting", options.keepWaiting), priority = priorityOf(options.priority);
+  if (keepWaiting || priority) await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
+  if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
+  const needs = Object.entries(waiting).flatMap(([name, value]) => (value === undefined ? [] : [name]));
+  if (queueing.includes(options.onBusy ?? "")) needs.push(`onBusy: "${options.onBusy}"`);
+  if (needs.length > 0) await level.need(claimsLevel, `the option ${needs[0]}`, signal);
+  const named = tenant.sent({ ...options, ...waiting, timeoutMs, keepWaiting, priority });
+  named.runId ??= await tenant.newRun(options.threadId, key, signal);
+  if (attachments.length > 0) await copiesOf(nodes).sends(named.threadId, attachments.map(({ base64 }) => base64));
+  // The node converts `startAt` by the difference of the clocks.
+  const headers = { "Idempotency-Key": key, ...(waiting.startAt !== undefined && { "Runlog-Now": String(Date.now()) }) };
+  const { runId, threadId } = await nodes.json("/v1/runs", {
+    method: "POST", headers, json: { input, ...named }, signal,
+    repeat: (failure) => isTransient(failure) && failure.code !== "queue_full",
+  }).catch((error) => Promise.reject(hasCode(error, "too_large") ? naming(error, attachments) : error));
+  return tenant.received({ runId, threadId });
+}
+
+/**
+ * retry creates the run that continues a failed or lost one.
+ * @param {import("./client.js").Client} log
+ * @param {string} failed
+ * @param {{ force?: boolean, signal?: AbortSignal }} options
+ */
+export async function retry({ _nodes: nodes, _tenant: tenant, _level: level }, failed, { force, signal }) {
+  checkName("the run of retry", failed ?? null);
+  force = flagOf("force", force);
+  await level.need(force ? endingsLevel : retriesLevel, force ? "the option force" : "retry", signal);
+  const { runId, threadId } = await nodes.json(runPath(tenant.inCluster(failed), "/retry"), { method: "POST", json: force ? { force } : undefined, signal });
+  return tenant.received({ runId, threadId });
+}
+
+/** keyOf returns the idempotency key of a request. `null` means absent. @param {any} key */
+function keyOf(key) {
+  if (key === "") warnOnce("the key of ask is empty, so a repeated call creates another run");
+  if (key === undefined || key === null || key === "") return crypto.randomUUID();
+  if (Number.isNaN(key) || typeof key === "function" || /^\[object \w+\]$/.test(String(key))) throw wrong("key", "a string", key); // all calls would share one run
+  return String(key);
+}
+
+/**
+ * waitingOf returns the members that say for which host and for how long a run waits. `null` means absent.
+ * @param {AskOptions} options
+ */
+function waitingOf({ agent, startAt, limit, onBusy }) {
+  if (onBusy && !["allow", "reject", ...queueing].includes(onBusy)) throw wrong("onBusy", '"allow", "reject", "enqueue" or "interrupt"', onBusy);
+  return { agent: agentOf(agent), startAt: timeOf(startAt ?? undefined), limit: limitOf(limit ?? undefined) };
+}
+
+/** @param {AskOptions["startAt"]} startAt */
+function timeOf(startAt) {
+  if (startAt === undefined) return undefined;
+  const ms = startAt instanceof Date ? timeOfDate(startAt) : startAt;
+  if (!Number.isFinite(ms) || ms < 0) throw wrong("startAt", "a Date, or a number of milliseconds since 1970", startAt);
+  if (ms > 1 && ms < 1e11) throw wrong("startAt", "a time in milliseconds such as Date.now() + delay", startAt); // a delay, or seconds
+  return Math.ceil(ms);
+}

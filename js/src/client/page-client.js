@@ -1,0 +1,253 @@
+import { checkFixed } from "../cluster/access.js";
+import { copiesOf } from "../cluster/copies.js";
+import { filterQuery } from "../cluster/filter.js";
+import { checkEvents } from "../cluster/foreign.js";
+import { readBranch, readThread } from "../cluster/history.js";
+import { Level, endingsLevel, jobsLevel, retriesLevel } from "../cluster/level.js";
+import { changes, list } from "../cluster/lists.js";
+import { Nodes, runPath, threadPath } from "../cluster/nodes.js";
+import { tail } from "../cluster/tail.js";
+import { Tenant } from "../cluster/tenant.js";
+import { hasCode } from "../error.js";
+import { checkName, flagOf, wrong } from "../options/checks.js";
+import { checkOptions } from "../options/names.js";
+import { agentOf } from "./agents.js";
+import { ask, retry } from "./ask.js";
+import { resultOf } from "./result.js";
+import { schedule, unschedule } from "./schedules.js";
+
+/** @typedef {string | import("../../index.js").Agent} Named */
+
+/** PageClient creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
+export class PageClient {
+  #keepWaiting;
+  /** This object, as the other modules see it. @type {import("./client.js").Client} */
+  #client = /** @type {any} */ (this);
+
+  /**
+   * @param {string | readonly string[] | PageClient} urls or the client whose connections it uses
+   * @param {import("../../index.js").Options} [options]
+   */
+  constructor(urls, options) {
+    const { takeoverMs = 60_000, keepWaiting, tenant, ...connection } = checkOptions("runlog", options);
+    const parent = urls instanceof PageClient ? urls.#client : undefined;
+    this.#keepWaiting = flagOf("keepWaiting", keepWaiting);
+    /** The parts that the other modules of this package use. */
+    this._nodes = parent?._nodes ?? new Nodes(/** @type {string} */ (urls), connection);
+    this._tenant = new Tenant(this._nodes, tenant);
+    this._level = parent?._level ?? new Level(this._nodes);
+    this._takeoverMs = takeoverMs;
+  }
+
+  /**
+   * @param {object} input
+   * @param {import("../../index.js").AskOptions<Named>} [given]
+   */
+  async ask(input, given = {}) {
+    if (typeof given === "string") throw wrong("the second argument of ask", "an object with options such as agent", given);
+    const { takeoverMs = this._takeoverMs, ...options } = checkOptions("ask", given);
+    return ask(this.#client, input, { ...options, takeoverMs, keepWaiting: options.keepWaiting ?? this.#keepWaiting });
+  }
+
+  /**
+   * @param {string} runId
+   * @param {{ force?: boolean, signal?: AbortSignal }} [options]
+   */
+  async retry(runId, options) {
+    if (typeof options === "boolean") throw wrong("the second argument of retry", "an object such as { force: true }", options);
+    return retry(this.#client, runId, checkOptions("retry", options));
+  }
+
+  /**
+   * @param {string} id
+   * @param {object} input
+   * @param {import("../../index.js").ScheduleOptions<Named>} options
+   */
+  schedule(id, input, options) {
+    return schedule(this.#client, id, input, options);
+  }
+
+  /** @param {{ prefix?: string, signal?: AbortSignal }} [options] */
+  async *schedules(options = {}) {
+    if (typeof options !== "object") throw wrong("the argument of schedules", "an object with prefix", options);
+    checkOptions("schedules", options);
+    await this._level.need(jobsLevel, "schedules", options.signal);
+    yield* list(this.#client, "schedules", options);
+  }
+
+  /**
+   * @param {string} id
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  async unschedule(id, options) {
+    return unschedule(this.#client, id, checkOptions("unschedule", options).signal);
+  }
+
+  /**
+   * @param {string} runId
+   * @param {{ after?: number, live?: boolean, signal?: AbortSignal }} [options]
+   */
+  async *tail(runId, options = {}) {
+    for await (const { offset, event } of tail(this._nodes, this._tenant.inCluster(runId), checkOptions("tail", options))) {
+      yield { offset, event: this._tenant.receivedEvent(event) };
+    }
+  }
+
+  /**
+   * @param {string} runId
+   * @param {{ agent?: Named, signal?: AbortSignal }} [options]
+   */
+  async result(runId, options) {
+    const { agent, signal } = checkOptions("result", options);
+    return resultOf(this.#client, runId, agentOf(agent), signal);
+  }
+
+  /**
+   * @param {string} threadId
+   * @param {{ after?: string, signal?: AbortSignal }} [options]
+   */
+  async *follow(threadId, options = {}) {
+    for await (const { cursor, event } of copiesOf(this._nodes).follow(this._tenant.inCluster(threadId), checkOptions("follow", options))) {
+      yield { cursor, event: this._tenant.receivedEvent(event) };
+    }
+  }
+
+  /**
+   * @param {{ threadId: string, messages?: unknown }} input
+   * @param {{ signal?: AbortSignal | null }} [options]
+   * @returns {Promise<Response>}
+   */
+  async connect(input, options) {
+    const { signal } = checkOptions("connect", options);
+    const messages = Array.isArray(input.messages) ? input.messages.map((message) => ({ id: message?.id })) : input.messages; // a node reads only ids
+    const sent = { ...input, messages, threadId: this._tenant.inCluster(input.threadId) }, copies = copiesOf(this._nodes);
+    return this._nodes.send(threadPath(sent.threadId, `/connect?consistency=linearizable${copies.query}`), {
+      method: "POST", headers: { Accept: "text/event-stream" }, body: JSON.stringify(sent), signal: signal ?? undefined, web: true,
+    }, async (response, attempt) => {
+      await checkEvents(response);
+      attempt.keep();
+      const web = /** @type {Response} */ (response);
+      return web.body ? new Response(web.body.pipeThrough(copies.completing(sent.threadId, signal ?? undefined)), web) : web;
+    });
+  }
+
+  /**
+   * @param {string} runId
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  async run(runId, options) {
+    const { signal } = checkOptions("run", options);
+    try {
+      return this._tenant.received(await this._nodes.json(runPath(this._tenant.inCluster(runId), "?consistency=linearizable"), { signal }));
+    } catch (error) {
+      if (hasCode(error, "run_not_found")) return null;
+      throw error;
+    }
+  }
+
+  /**
+   * @param {string} threadId
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  async thread(threadId, options) {
+    const { signal } = checkOptions("thread", options);
+    const id = this._tenant.inCluster(threadId);
+    return this._tenant.received(await copiesOf(this._nodes).of(id).read(threadPath(id, "?consistency=linearizable"), { signal }, "thread"));
+  }
+
+  /**
+   * @param {string} threadId
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  async history(threadId, options) {
+    const { signal } = checkOptions("history", options);
+    const thread = await readThread(this._nodes, this._tenant.inCluster(threadId), { signal });
+    const { messages, interrupts } = await readBranch(this._nodes, thread, { signal });
+    return this._tenant.received({ messages, interrupts });
+  }
+
+  /**
+   * @param {string} words
+   * @param {import("../../index.js").SearchOptions<Named>} [options]
+   */
+  async search(words, options) {
+    const { limit, cursor, ...filter } = checkOptions("search", options);
+    const page = await this._nodes.json(`/v1/search?${await filterQuery(this.#client, filter, { q: words, limit, cursor })}`, { signal: filter.signal });
+    return { ...page, hits: page.hits.map((/** @type {import("../../index.js").Hit} */ hit) => this._tenant.received(hit)) };
+  }
+
+  /** @param {import("../../index.js").RunFilter<Named> & { signal?: AbortSignal }} [options] */
+  async stats(options = {}) {
+    return this._nodes.json(`/v1/stats?${await filterQuery(this.#client, checkOptions("stats", options))}`, { signal: options.signal });
+  }
+
+  /** @param {import("../../index.js").ThreadListOptions<Named>} [options] */
+  async *threads(options) {
+    yield* list(this.#client, "threads", checkOptions("threads", options));
+  }
+
+  /** @param {import("../../index.js").RunListOptions<Named>} [options] */
+  async *runs(options) {
+    yield* list(this.#client, "runs", checkOptions("runs", options));
+  }
+
+  /** @param {{ prefix?: string, threadId?: string, agent?: Named, status?: string, signal?: AbortSignal }} [options] */
+  async *interrupts(options = {}) {
+    checkOptions("interrupts", options);
+    const isFiltered = (options.threadId ?? options.agent ?? undefined) !== undefined;
+    await this._level.need(isFiltered ? endingsLevel : retriesLevel, isFiltered ? "interrupts with threadId or agent" : "interrupts", options.signal);
+    yield* list(this.#client, "interrupts", options);
+  }
+
+  /** @param {{ from?: number | "tail", signal?: AbortSignal }} [options] */
+  async *changes(options) {
+    yield* changes(this.#client, checkOptions("changes", options));
+  }
+
+  /**
+   * @param {string} threadId
+   * @param {{ metadata: object | null, signal?: AbortSignal }} patch
+   */
+  async patchThread(threadId, patch) {
+    const { metadata, signal } = checkOptions("patchThread", patch);
+    checkName("the thread of patchThread", threadId ?? null);
+    if (typeof metadata !== "object") throw wrong("metadata", "an object", metadata);
+    await this._level.need(retriesLevel, "patchThread", signal);
+    return this._tenant.received(await this._nodes.json(threadPath(this._tenant.inCluster(threadId)), { method: "PATCH", json: { metadata }, signal }));
+  }
+
+  /**
+   * @param {string} threadId
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  async deleteThread(threadId, options) {
+    const { signal } = checkOptions("deleteThread", options);
+    checkName("the thread of deleteThread", threadId ?? null);
+    await this._nodes.json(threadPath(this._tenant.inCluster(threadId)), { method: "DELETE", signal });
+  }
+
+  /**
+   * @param {string} runId
+   * @param {{ reason?: string, withinMs?: number, signal?: AbortSignal }} [options]
+   */
+  async cancel(runId, options) {
+    const { reason, withinMs, signal } = checkOptions("cancel", options);
+    try {
+      await this._nodes.json(runPath(this._tenant.inCluster(runId), "/cancel"), { method: "POST", json: { reason, withinMs }, signal });
+    } catch (error) {
+      if (!hasCode(error, "run_ended")) throw error; // it has its end
+    }
+  }
+
+  /**
+   * @param {import("../../index.js").Grant[]} grants
+   * @param {{ expiresInMs?: number, sub?: string, signal?: AbortSignal }} [options]
+   * @returns {Promise<string>}
+   */
+  async ticket(grants, options) {
+    const { expiresInMs, sub, signal } = checkOptions("ticket", options);
+    for (const grant of grants) checkFixed("runs", checkOptions("a grant", grant).runs ?? {});
+    const { ticket } = await this._nodes.json("/v1/tickets", { method: "POST", json: { grants: grants.map((grant) => this._tenant.grant(grant)), expiresInMs, sub }, signal });
+    return ticket;
+  }
+}

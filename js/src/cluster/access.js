@@ -1,0 +1,59 @@
+import { RunlogError, hasCode } from "../error.js";
+import { warnOnce } from "../warnings.js";
+
+/** @typedef {import("../../index.js").Grant} Grant */
+
+/**
+ * grantsOf returns what the client's credential allows. It returns nothing if the cluster serves everybody.
+ * @param {import("./nodes.js").Nodes} nodes
+ * @param {{ signal?: AbortSignal, patienceMs?: number }} init
+ * @returns {Promise<Grant[] | undefined>}
+ */
+export async function grantsOf(nodes, init) {
+  try {
+    const { open, grants = [] } = await nodes.json("/v1/access", init);
+    return open ? undefined : grants;
+  } catch (error) {
+    if (hasCode(error, "not_found")) return undefined; // a node from before access control
+    throw error;
+  }
+}
+
+/**
+ * explained returns the error of a claim. If the credential is the cause, the error also says what it allows.
+ * @param {import("./nodes.js").Nodes} nodes
+ * @param {unknown} error
+ * @param {string} prefix
+ */
+export async function explained(nodes, error, prefix) {
+  if (!hasCode(error, "forbidden")) return error;
+  const grants = await grantsOf(nodes, { patienceMs: 0 }).catch(() => undefined);
+  if (!grants) return error;
+  const where = prefix ? `ids that begin with ${prefix}` : "any prefix";
+  return new RunlogError("forbidden", `the credential does not allow write for ${where}. It allows: ${grants.map(textOf).join("; ")}`, { problem: error.problem, cause: error });
+}
+
+/**
+ * checkFixed refuses `undefined` in the `runs` of a grant. JSON would leave it out, and the page could then choose the value.
+ * @param {string} name
+ * @param {unknown} value
+ */
+export function checkFixed(name, value) {
+  if (value === undefined) throw new TypeError(`ticket: ${name} is undefined, so the ticket would not fix it`);
+  if (typeof value === "object" && value !== null) for (const [member, inner] of Object.entries(value)) checkFixed(`${name}.${member}`, inner);
+}
+
+/**
+ * warnOfKeyInPage reports a key that everybody who opens the page can read.
+ * @param {unknown} credential
+ */
+export function warnOfKeyInPage(credential) {
+  if (typeof credential !== "string" || !credential.startsWith("rlk_") || !("document" in globalThis)) return;
+  warnOnce("this page has a key, which each of its users can read. Keep the key on your server, and give the page a ticket.");
+}
+
+/** @param {Grant} grant */
+function textOf({ may, prefix, thread, run, stream }) {
+  const object = thread ?? run ?? stream ?? (prefix === "" ? "everything" : prefix);
+  return `${may.join(", ")}${object ? ` for ${object}` : ""}`;
+}

@@ -1,0 +1,163 @@
+// The history of a branch: a run and the runs that it follows. All ids are those of the cluster.
+import { isApprovedBy } from "../conversation/questions.js";
+import { RunlogError, hasCode } from "../error.js";
+import { isStepRecord } from "../events.js";
+import { copiesOf } from "./copies.js";
+import { isTransient, runPath, threadPath } from "./nodes.js";
+
+/**
+ * @typedef {import("./nodes.js").Nodes} Nodes
+ * @typedef {import("../../index.js").History} History
+ * @typedef {import("../../index.js").ThreadInfo & { runs: import("../../index.js").RunInfo[], hasNewerRuns: boolean }} Thread `runs` has the
+ *   newest run that has had its turn. Newer runs are queued, were removed from the queue, or were taken by that run
+ * @typedef {History & { runIds: string[] }} Branch `runIds` begins with the oldest run
+ * @typedef {{ signal?: AbortSignal, patienceMs?: number }} Init
+ * @typedef {{ runId: string, at: number }} Position in the log of a run
+ */
+
+/** asSent returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before. @param {string} id */
+export const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
+
+/**
+ * withNewestAnswers returns a history without the denials that a run overrules. The run with the "no" has stored them and has
+ * then failed, so the question has opened again. A denial stays if the conversation has gone on after it.
+ * @param {History} history
+ * @param {string} runId
+ * @returns {History}
+ */
+export function withNewestAnswers({ messages, interrupts }, runId) {
+  const approved = interrupts.filter((asked) => isApprovedBy(asked, runId));
+  const ids = new Set(approved.map(({ interrupt }) => asSent(interrupt.toolCallId ?? "")));
+  const last = messages.findLastIndex(({ role }) => role !== "tool");
+  return { messages: messages.filter(({ toolCallId, metadata }, at) => !(at > last && metadata?.denied && ids.has(asSent(toolCallId)))), interrupts };
+}
+
+/** firstRunOf returns the run that has the input, and from which the keys of steps come. @param {import("../holding/hold.js").Hold} hold */
+export const firstRunOf = ({ firstRunId, runId }) => firstRunId ?? runId;
+
+/** isRetry reports whether an event begins a retry, and so withdraws the half answer of the failed run. @param {any} event */
+export const isRetry = (event) => event?.type === "RUN_STARTED" && event.metadata?.["runlog.retry"] !== undefined;
+
+/** isTaken reports whether an event brings the messages of a queued run into the run that has taken them. @param {any} event */
+export const isTaken = (event) => event?.type === "CUSTOM" && event.name === "runlog.taken";
+
+/** Whether a node is too old to know `scope=branch`. @param {unknown} error */
+const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";
+
+/**
+ * readThread returns the newest run, the queue and the interrupts of a thread. It passes over queued, skipped and taken runs.
+ * @param {Nodes} nodes
+ * @param {string} threadId
+ * @param {Init} [init]
+ * @returns {Promise<Thread>}
+ */
+export async function readThread(nodes, threadId, init) {
+  const read = (/** @type {string} */ query) => copiesOf(nodes).of(threadId).read(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
+  const thread = await read("limit=1");
+  for (let page = thread; ; page = await read(`limit=100&before=${encodeURIComponent(page.nextCursor)}`)) {
+    const run = page.runs.find((/** @type {import("../../index.js").RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread") ?? thread.activeRun;
+    if (run || !page.nextCursor) return { ...thread, runs: run ? [run] : [], hasNewerRuns: thread.runs[0]?.runId !== run?.runId };
+  }
+}
+
+/**
+ * readBranch returns the branch of a run, by default of the newest one.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {Init & { runId?: string, at?: number }} [options] `at`: only the events of the run before this offset
+ * @returns {Promise<Branch>}
+ */
+export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId, at, ...init } = {}) {
+  if (runId === undefined) return { messages: [], interrupts: [], runIds: [] };
+  const path = runPath(runId, `/transcript?scope=branch&consistency=linearizable${at === undefined ? "" : `&at=${at}`}`);
+  const { messages, runIds } = await copiesOf(nodes).of(thread.threadId).read(path, { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) }, "branch");
+  const asking = new Set(at === undefined ? runIds : runIds.slice(0, -1));
+  return { messages, runIds, interrupts: thread.interrupts.filter((interrupt) => asking.has(interrupt.runId)) };
+}
+
+/**
+ * readQuestion returns the history up to the question of a run, for its host.
+ * @param {Nodes} nodes
+ * @param {import("../holding/hold.js").Hold} hold
+ * @param {Record<string, any>} [input] of a run whose RUN_STARTED is not in the log yet
+ * @returns {Promise<History>}
+ */
+export async function readQuestion(nodes, hold, input = {}) {
+  const { runId, threadId, tail, signal } = hold;
+  const init = { signal, patienceMs: Infinity };
+  const branch = await readBranch(nodes, await readThread(nodes, threadId, init), { ...init, runId: firstRunOf(hold), at: Math.min(tail, 1) });
+  const { messages } = branch;
+  const interrupts = await withCutOff(nodes, branch, init);
+  if (tail > 0) return { messages, interrupts };
+  const known = new Set(messages.map(({ id }) => id));
+  return {
+    messages: [...messages, ...(input.messages ?? []).filter((/** @type {any} */ { id }) => !known.has(id))],
+    interrupts: interrupts.map((asked) => {
+      const answer = input.resume?.find((/** @type {any} */ { interruptId }) => interruptId === asked.interruptId);
+      return answer ? { ...asked, status: answer.status, response: answer.payload, byRunId: runId } : asked;
+    }),
+  };
+}
+
+/**
+ * withCutOff returns the interrupts of a branch. It marks those whose answer an earlier run has begun to act on. That run
+ * has failed, was cancelled or was lost, so the cluster has opened the interrupt again.
+ * @param {Nodes} nodes
+ * @param {Branch} branch
+ * @param {Init} init
+ */
+async function withCutOff(nodes, { interrupts, runIds }, init) {
+  /** The ids of the interrupts that a run has answered, if it has begun a step. @type {Map<string, string[]>} */
+  const actedOn = new Map();
+  const marked = [];
+  for (const asked of interrupts) {
+    const between = runIds.slice(runIds.indexOf(asked.runId) + 1, runIds.findIndex((id) => id === asked.byRunId)); // -1 leaves out this run
+    for (const runId of between.filter((id) => !actedOn.has(id))) {
+      // Middleware can write some events before the first step.
+      const { events } = await nodes.json(runPath(runId, "/events?limit=100&consistency=linearizable"), init);
+      const answers = events.some((/** @type {any} */ { event }) => isStepRecord(event)) ? (events[0].event.input?.resume ?? []) : [];
+      actedOn.set(runId, answers.flatMap((/** @type {any} */ { interruptId, status }) => (status === "resolved" ? [interruptId] : [])));
+    }
+    marked.push(between.some((runId) => actedOn.get(runId)?.includes(asked.interruptId)) ? { ...asked, cutOff: true } : asked);
+  }
+  return marked;
+}
+
+/**
+ * readInput returns what a run was created with.
+ * @param {Nodes} nodes
+ * @param {import("../holding/hold.js").Hold} hold
+ * @returns {Promise<Record<string, any> | undefined>}
+ */
+export async function readInput(nodes, hold) {
+  const { events } = await nodes.json(runPath(firstRunOf(hold), "/events?limit=1&minOffset=1"), { signal: hold.signal, patienceMs: Infinity });
+  return events[0].event.input;
+}
+
+/**
+ * readMessages returns the messages up to the question of a run.
+ * @param {Nodes} nodes
+ * @param {import("../holding/hold.js").Hold} hold
+ * @returns {Promise<History["messages"]>}
+ */
+export async function readMessages(nodes, hold) {
+  const path = runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable");
+  const { messages } = await copiesOf(nodes).of(hold.threadId).read(path, { signal: hold.signal, patienceMs: Infinity }, "branch");
+  return messages;
+}
+
+/**
+ * readExport returns the messages up to the question of a run, in the form of a provider.
+ * @param {Nodes} nodes
+ * @param {import("../holding/hold.js").Hold} hold
+ * @param {"openai" | "anthropic"} format
+ * @param {number} maxChars
+ * @param {Position} [end] in place of the question
+ * @returns {Promise<{ messages: Array<Record<string, any>>, system?: string }>}
+ */
+export async function readExport(nodes, hold, format, maxChars, end = { runId: firstRunOf(hold), at: 1 }) {
+  const query = `head=${encodeURIComponent(end.runId)}&at=${end.at}&format=${format}&maxChars=${maxChars}&consistency=linearizable`;
+  const exported = await nodes.json(threadPath(hold.threadId, `/envelope?${query}`), { signal: hold.signal, patienceMs: Infinity });
+  if (exported.offset === undefined) throw new RunlogError("upgrade_pending", "the node is too old for historyFor. Upgrade all nodes");
+  return exported;
+}

@@ -1,0 +1,429 @@
+import { RunlogError } from "../error.js";
+import { pause } from "../platform/pause.js";
+import { traceHeader } from "../platform/tracing.js";
+import { warnOnce } from "../warnings.js";
+import { warnOfKeyInPage } from "./access.js";
+import { ForeignAnswer, jsonOf, problemOf } from "./foreign.js";
+import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./node-http.js";
+import { followed, keepsRequests } from "./redirects.js";
+import { settle } from "./rejections.js";
+
+/**
+ * @typedef {Object} Init
+ * @property {string} [method]
+ * @property {Record<string, string>} [headers]
+ * @property {string} [body]
+ * @property {import("./node-http.js").Request["upload"]} [upload] writes a body that stays open. It needs `canUpload`
+ * @property {boolean} [web] the answer must be a Response
+ * @property {AbortSignal} [signal]
+ * @property {number} [patienceMs] how long to try, over all nodes
+ * @property {() => number} [extraMs] how much longer to try. It is asked after each failure
+ * @property {import("./rejections.js").LookUp<any>} [lookUp] finds the outcome if a proxy rejects the request
+ * @property {boolean} [isUnknown] the caller has made an attempt that has no outcome
+ * @property {boolean} [once] make only one attempt, because the caller repeats the request in another form
+ * @property {number} [attemptMs] how long one node may take to answer
+ * @property {number} [heldMs] how long the request asks the node to wait. It is added to the default of `attemptMs`
+ * @property {boolean} [polls] the node may be silent for long. So the request moves on when another one gets no answer from that node
+ * @property {(failure: RunlogError) => boolean} [repeat] which rejections of runlog mean: ask again. The default is `isTransient`
+ */
+
+/** Answers that mean: ask again, maybe another node. */
+const transient = new Set([408, 429, 500, 502, 503, 504]);
+
+/** @param {RunlogError} failure */
+export const isTransient = ({ status = 0 }) => transient.has(status);
+
+/** If runlog has never answered a client, pages with another status mean a wrong address after this time. A deploy of a proxy is shorter. */
+const wrongAddressMs = 3000;
+/** No proxy has a limit for bodies below this size. Its 413 is then a fault like any other. */
+const smallBytes = 4096;
+/** A firewall objects to the body of a request if it answers with pages for so long, while runlog answers other requests. */
+export const blockedMs = 60_000;
+/**
+ * A single address can be a proxy, which may give each request to a silent node. So the first attempts of a request that is usually
+ * quick, or of a poll, get only this time. It is more than nginx needs to notice such a node.
+ */
+const shortMs = 4000;
+const shortAttempts = 2;
+const quickRoutes = /^\/v1\/(access|append|runs|threads)\b/;
+
+/**
+ * Nodes sends requests to the nodes of a cluster, one node after another, until one answers. A request may reach the
+ * cluster several times, so callers send only what has the same effect when it is repeated.
+ */
+export class Nodes {
+  /** @type {string[]} */
+  #urls;
+  #at = 0;
+  /** @type {typeof globalThis.fetch} */
+  #fetch;
+  /** What is used in place of `fetch`, for each address. @type {NodeHttp[] | undefined} */
+  #direct;
+  /** @type {import("../../index.js").Options["headers"]} */
+  #headers;
+  /** @type {import("../../index.js").Options["access"]} */
+  #access;
+  /** @type {Promise<string> | undefined} */
+  #credential;
+  /** @type {((error: RunlogError) => void) | undefined} */
+  #onRetry;
+  /** The attempts in progress. @type {Set<Attempt>} */
+  #attempts = new Set();
+  /** Whether runlog has ever answered. */
+  #reached = false;
+  /** The first and the last success of a series that has no pause of half of `blockedMs`. */
+  #served = { since: 0, last: -Infinity };
+
+  /**
+   * @param {string | readonly string[]} urls
+   * @param {Pick<import("../../index.js").Options, "fetch" | "headers" | "access" | "onRetry">} options
+   */
+  constructor(urls, { fetch: given, headers, access, onRetry } = {}) {
+    const fetch = given ?? globalThis.fetch;
+    this.#urls = (typeof urls === "string" ? [urls] : [...(urls ?? [])]).map(baseOf);
+    if (this.#urls.length === 0) throw new TypeError("runlog: give the address of at least one node");
+    this.#fetch = (...request) => fetch(...request); // browsers want to be called without `this`
+    if (!given && isNodesFetch(fetch)) this.#direct = this.#urls.map((url) => new NodeHttp(url));
+    this.#headers = headers;
+    this.#access = access;
+    this.#onRetry = onRetry;
+  }
+
+  /** Whether a request can stay open while its answer is read. */
+  get canUpload() {
+    return this.#direct !== undefined && !hasOwnDispatcher();
+  }
+
+  /** The address that the next request goes to. */
+  get current() {
+    return this.#urls[this.#at];
+  }
+
+  /**
+   * json sends a request and resolves with the JSON of the answer. It throws a RunlogError if the request is rejected.
+   * @param {string} path
+   * @param {Init & { json?: unknown }} [init]
+   * @returns {Promise<any>}
+   */
+  async json(path, { json, ...init } = {}) {
+    if (json !== undefined) init.body = JSON.stringify(json);
+    return this.send(path, init, async (response, attempt) => {
+      attempt.extend(timeFor(Number(response.headers.get("Content-Length") ?? 4e6)));
+      return jsonOf(response, path, init.method);
+    });
+  }
+
+  /**
+   * send resolves with what `use` makes of the first final answer. If `use` fails, for instance because the connection
+   * breaks, the request is repeated. `use` must throw a ForeignAnswer if the answer is not from runlog.
+   * @template T
+   * @param {string} path
+   * @param {Init} init
+   * @param {(response: import("./node-http.js").Answer, attempt: Attempt) => T | Promise<T>} use
+   * @returns {Promise<T>}
+   */
+  async send(path, { body, patienceMs = 60_000, attemptMs, heldMs = 0, repeat = isTransient, extraMs, lookUp, isUnknown = false, once, polls, signal, headers, method, upload, web }, use) {
+    const deadline = Date.now() + patienceMs;
+    let renewed = false;
+    let short = attemptMs === undefined && (heldMs > 0 || (this.#urls.length === 1 && quickRoutes.test(path))) ? shortAttempts : 0;
+    /** The last answers, if all of them are foreign and do not say that the fault passes. @type {{ count: number, since: number } | undefined} */
+    let pages;
+    for (let failures = 0; ; ) {
+      signal?.throwIfAborted();
+      const at = this.#at;
+      const attempt = new Attempt(signal, attemptMs ?? heldMs + timeFor(body?.length ?? 0, short > 0), at, polls);
+      this.#attempts.add(attempt);
+      const access = this.#authorize();
+      let failure;
+      let foreign = false;
+      let waitMs = 0;
+      try {
+        const given = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
+        const credential = await access;
+        warnOfKeyInPage(credential);
+        const trace = method === "POST" && path === "/v1/runs" ? traceHeader(given) : undefined;
+        const request = { method, body, upload, headers: { ...trace, ...given, ...(credential && { Authorization: `Bearer ${credential}` }), ...headers } };
+        const response = await this.#exchange(at, path, request, attempt, web);
+        waitMs = 1000 * Number(response.headers.get("Retry-After"));
+        if (response.ok) {
+          const result = await use(response, attempt);
+          this.#reached ||= !once;
+          if (!once) this.#served = { since: Date.now() - this.#servedMs, last: Date.now() };
+          return result;
+        }
+        failure = await problemOf(response);
+        this.#reached = true;
+      } catch (error) {
+        signal?.throwIfAborted();
+        if (error instanceof RunlogError) throw error;
+        failure = unreachable(this.#urls[at], error);
+        foreign = error instanceof ForeignAnswer;
+        // Behind a single address, the polls can be at other nodes. So only a silence makes them move.
+        const isSilent = failure.status === 504 || attempt.late;
+        if (isSilent || (!foreign && error !== silent && this.#urls.length > 1)) this.#move(at, ({ polls }) => polls);
+      } finally {
+        this.#attempts.delete(attempt);
+        attempt.answered();
+      }
+      if (failure.status === 401 && typeof this.#access === "function" && !renewed) {
+        renewed = true;
+        this.#forget(access);
+        continue;
+      }
+      if (failure.code !== "unreachable" && !repeat(failure)) throw failure;
+      // Another node may still have its copy of the run, but waiting does not help.
+      if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
+      pages = foreign && isLasting(failure) ? { count: (pages?.count ?? 0) + 1, since: pages?.since ?? Date.now() } : undefined;
+      isUnknown ||= mayBeCarriedOut(failure);
+      const rejection = pages && pages.count >= this.#urls.length && this.#judge(failure, Date.now() - pages.since, body?.length ?? 0, polls);
+      if (rejection) return settle(rejection, isUnknown, lookUp);
+      this.#leave(at);
+      failures++;
+      const wait = this.#backoff(failures, waitMs);
+      const wasShort = attempt.late && short-- > 0;
+      if (!wasShort && Date.now() + wait > deadline + (extraMs?.() ?? 0)) throw failure;
+      this.#onRetry?.(failure);
+      if (once) throw failure;
+      await pause(wait, signal);
+    }
+  }
+
+  /**
+   * judge decides about a request that has got a page from each address. It returns an error if a proxy rejects the request for
+   * good, and throws if the address is wrong.
+   * @param {RunlogError} failure the last page
+   * @param {number} ms since the first one
+   * @param {number} bytes of the request
+   * @param {boolean | undefined} polls
+   */
+  #judge(failure, ms, bytes, polls) {
+    const { status = 0, problem, message } = failure;
+    if (status === 413 && bytes > smallBytes) return new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
+    if (bytes > "{}".length && !polls && Math.min(ms, this.#servedMs) >= blockedMs) {
+      return new RunlogError("too_large", `a proxy keeps rejecting this request with the status ${status}, although it passes others on`, { problem });
+    }
+    if (ms < wrongAddressMs) return;
+    if (!this.#reached) throw failure;
+    warnOnce(`${message}. The request is repeated.`, `a page with the status ${status}`);
+  }
+
+  /** For how long runlog has been answering requests. */
+  get #servedMs() {
+    const now = Date.now();
+    return now - this.#served.last < blockedMs / 2 ? now - this.#served.since : 0;
+  }
+
+  /**
+   * probe asks the current node a cheap question. If no answer comes in time, all requests at that node are repeated elsewhere.
+   * A single address gets three questions, so that a proxy gives one to each node. It reports whether none had an answer.
+   * @param {number} ms
+   * @param {AbortSignal} [signal]
+   */
+  async probe(ms, signal) {
+    const at = this.#at;
+    const isSilent = () => this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true })
+      .then(() => false, (error) => !signal?.aborted && error.code === "unreachable" && error.status === undefined);
+    const silences = await Promise.all(Array.from({ length: this.#urls.length > 1 ? 1 : 3 }, isSilent));
+    if (silences.includes(true)) this.#move(at, () => true);
+    return !silences.includes(false);
+  }
+
+  /**
+   * exchange sends a request to one node.
+   * @param {number} at
+   * @param {string} path
+   * @param {import("./node-http.js").Request} request
+   * @param {Attempt} attempt
+   * @param {boolean | undefined} web
+   * @returns {Promise<import("./node-http.js").Answer>}
+   */
+  async #exchange(at, path, request, attempt, web) {
+    attempt.throwIfAborted();
+    const { method, headers, body } = request, base = this.#urls[at];
+    if (path.includes("%2F")) keepSlashes(headers, base, path);
+    /** @param {string} url @param {"manual" | "follow"} redirect */
+    const fetch = (url, redirect) => this.#fetch(url, { ...(method && { method }), headers, body, redirect, signal: attempt.signal, cache: "no-store" });
+    /** @type {import("./node-http.js").Answer & { type?: string }} */
+    const answer = await (this.#direct && this.canUpload && !web ? this.#direct[at].send(path, request, attempt) : fetch(base + path, "manual"));
+    if (answer.ok) return answer;
+    if (answer.type !== "opaqueredirect") return followed(answer, base + path, request, fetch);
+    return (await keepsRequests(base, request, attempt.signal, this.#fetch)) ? fetch(base + path, "follow") : answer;
+  }
+
+  /** authorize returns the credential. A function is asked for a new one only when the last one is no longer valid. */
+  #authorize() {
+    const access = this.#access;
+    if (typeof access !== "function") return access;
+    const credential = (this.#credential ??= Promise.resolve().then(access));
+    credential.catch(() => this.#forget(credential));
+    return credential;
+  }
+
+  /** @param {unknown} credential */
+  #forget(credential) {
+    if (this.#credential === credential) this.#credential = undefined;
+  }
+
+  /**
+   * move ends some attempts at an address that does not answer. Behind the address of a proxy, their repetitions can reach another node.
+   * @param {number} at
+   * @param {(attempt: Attempt) => boolean | undefined} which
+   */
+  #move(at, which) {
+    for (const attempt of this.#attempts) if (attempt.at === at && which(attempt)) attempt.abort(silent);
+  }
+
+  /** next makes the following requests go to another node. */
+  next() {
+    this.#leave(this.#at);
+  }
+
+  /** @param {number} at */
+  #leave(at) {
+    if (this.#at === at) this.#at = (at + 1) % this.#urls.length;
+  }
+
+  /**
+   * The other nodes are asked at once. After that, the pauses grow to two seconds.
+   * @param {number} failures
+   * @param {number} asked what the node asked for
+   */
+  #backoff(failures, asked) {
+    const rounds = failures - this.#urls.length;
+    if (rounds < 0) return 0;
+    const grown = Math.min(2000, 50 * 2 ** rounds) * (0.5 + Math.random() / 2);
+    return this.#urls.length === 1 ? Math.max(grown, Math.min(asked || 0, 5000)) : grown;
+  }
+}
+
+const silent = new Error("another request has got no answer");
+const unneeded = new Error("the stream is no longer needed");
+
+/** Attempt is one request to one node. It ends when the caller's signal aborts, or when no answer comes in time. */
+class Attempt {
+  /** Only `fetch` needs one. @type {AbortController | undefined} */
+  #controller;
+  /** @type {{ why: unknown } | undefined} */
+  #aborted;
+  /** Ends the request. @type {((why: unknown) => void) | undefined} */
+  onAbort;
+  /** Whether the answer has not begun in time. */
+  late = false;
+  #caller;
+  #timer;
+  #stop = () => this.abort(this.#caller?.reason);
+
+  /**
+   * @param {AbortSignal | undefined} caller
+   * @param {number} ms
+   * @param {number} at its node
+   * @param {boolean | undefined} polls
+   */
+  constructor(caller, ms, at, polls) {
+    this.at = at;
+    this.polls = polls;
+    this.#caller = caller;
+    this.#timer = setTimeout(() => {
+      this.late = true;
+      this.abort(new Error(`no answer within ${ms} ms`));
+    }, ms);
+    caller?.addEventListener("abort", this.#stop, { once: true });
+  }
+
+  get signal() {
+    this.throwIfAborted();
+    return (this.#controller ??= new AbortController()).signal;
+  }
+
+  throwIfAborted() {
+    if (this.#aborted) throw this.#aborted.why;
+  }
+
+  /** @param {unknown} why */
+  abort(why) {
+    this.#aborted ??= { why };
+    this.#controller?.abort(why);
+    this.onAbort?.(why);
+  }
+
+  /**
+   * extend gives the node more time.
+   * @param {number} ms
+   */
+  extend(ms) {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.abort(new Error(`the answer was not complete within ${ms} ms`)), ms);
+  }
+
+  /** keep lets a stream go on after `send` has returned. The caller then ends it with `abort`. */
+  keep() {
+    clearTimeout(this.#timer);
+    this.answered = () => {};
+    return this;
+  }
+
+  /** release frees what a kept attempt uses. */
+  release() {
+    this.#caller?.removeEventListener("abort", this.#stop);
+    this.abort(unneeded);
+  }
+
+  answered() {
+    clearTimeout(this.#timer);
+    this.#caller?.removeEventListener("abort", this.#stop);
+  }
+}
+
+/**
+ * timeFor returns how long a request or an answer may take. 64 kB/s are enough for large ones.
+ * @param {number} bytes
+ */
+const timeFor = (bytes, isShort = false) => Math.round((isShort ? shortMs : 15_000) + bytes / 64);
+
+/** @param {string} address */
+function baseOf(address) {
+  let url;
+  try {
+    url = new URL(address, globalThis.location?.href);
+  } catch {
+    throw new TypeError(`runlog: ${JSON.stringify(address)} is not the address of a node. An example is http://127.0.0.1:4437`);
+  }
+  if (!/^https?:$/.test(url.protocol)) throw new TypeError(`runlog: the address ${address} must begin with http:// or https://`);
+  if (url.username || url.password) throw new TypeError("runlog: send the user name and password in `headers`, not in the address");
+  return url.origin + url.pathname.replace(/\/+$/, "");
+}
+
+/**
+ * keepSlashes repeats the path in a header, because some proxies decode the "/" of an id. A browser does that only below a path of a
+ * proxy, because the header costs it another request, and older nodes may not allow it.
+ * @param {Record<string, string>} headers
+ * @param {string} base
+ * @param {string} path
+ */
+function keepSlashes(headers, base, path) {
+  const [route] = path.split("?", 1);
+  if (route.includes("%2F") && (!globalThis.location || new URL(base).pathname !== "/")) headers["Runlog-Path"] = route;
+}
+
+/** isLasting reports whether the status of a foreign answer is one that a wrong address would give. @param {RunlogError} failure */
+const isLasting = (failure) => !isTransient(failure) && (failure.status ?? 0) < 500;
+
+/** Only with 4xx does a proxy say that it has not passed a request on. @param {RunlogError} failure */
+const mayBeCarriedOut = ({ status = 0 }) => status < 400 || status === 408 || status >= 500;
+
+/**
+ * @param {string} url
+ * @param {unknown} cause
+ */
+const unreachable = (url, cause) => cause instanceof ForeignAnswer
+  ? new RunlogError("unreachable", `the answer of ${url} is not from a runlog node: ${cause.message}`, { problem: { status: cause.status } })
+  : new RunlogError("unreachable", `${url} does not answer: ${reasonOf(cause)}`, { cause });
+
+/** @param {any} error */
+const reasonOf = (error) => error?.cause?.message || error?.cause?.code || error?.message || error?.code || String(error);
+
+/** @param {string} runId */
+export const runPath = (runId, rest = "") => `/v1/runs/${encodeURIComponent(runId)}${rest}`;
+
+/** @param {string} threadId */
+export const threadPath = (threadId, rest = "") => `/v1/threads/${encodeURIComponent(threadId)}${rest}`;

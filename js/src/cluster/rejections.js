@@ -1,0 +1,69 @@
+// A proxy that rejects a write knows nothing about the earlier attempts of that write. Only a node can say whether one was carried out.
+import { RunlogError, hasCode } from "../error.js";
+
+/**
+ * @template T
+ * @typedef {(rejection: RunlogError, isUnknown: boolean) => Promise<T | undefined>} LookUp asks a node about a write without sending its
+ * content. It resolves with the answer to the write if that was carried out, and with nothing if it never will be
+ */
+
+/** No run has this tail, so an append that expects it writes nothing. */
+const noTail = String(Number.MAX_SAFE_INTEGER);
+const fence = '[{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}]';
+
+/** CallInDoubt says that a rejected call can still create its child. Only the end of the run prevents that, so its step must not fail. */
+export class CallInDoubt extends RunlogError {}
+
+/**
+ * settle ends a request that a proxy has rejected for good. It throws the rejection only if the request was not carried out.
+ * @template T
+ * @param {RunlogError} rejection
+ * @param {boolean} isUnknown whether an attempt has ended without an outcome
+ * @param {LookUp<T> | undefined} lookUp
+ * @returns {Promise<T>}
+ */
+export async function settle(rejection, isUnknown, lookUp) {
+  const withoutNode = isUnknown ? unknown(rejection) : rejection;
+  if (!lookUp) throw withoutNode;
+  const answer = await lookUp(rejection, isUnknown).catch((error) => Promise.reject(!(error instanceof CallInDoubt) && hasCode(error, "too_large") ? withoutNode : error));
+  if (!answer) throw rejection;
+  return answer;
+}
+
+/**
+ * lookUpAppend sends another event with the producer number of an append. A node checks that number before the expected offset.
+ * If an attempt can still arrive, the event is stored as a fence: it uses the number up.
+ * @param {(init: import("./nodes.js").Init) => Promise<any>} post sends a request to the events of the run
+ * @param {Record<string, string>} headers of the append
+ * @param {((tail: number) => void) | undefined} onFence
+ * @returns {LookUp<{ tail: number }>}
+ */
+export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnknown) => {
+  /** @param {Record<string, string>} headers */
+  const ask = (headers, writes = false) => post({ body: fence, headers: writes ? headers : { ...headers, "Expected-Offset": noTail } }).catch((error) => {
+    if (hasCode(error, "producer_conflict", "offset_conflict", "run_ended")) return error.problem;
+    throw hasCode(error, "invalid_event") ? unknown(rejection) : error; // nothing can come before RUN_STARTED
+  });
+  const answer = await ask(headers, isUnknown);
+  if (!answer.code) onFence?.(answer.tail);
+  if (answer.code !== "producer_conflict") return undefined;
+  const { tail, terminalOffset } = await ask({ "Run-Epoch": headers["Run-Epoch"] });
+  return { tail: tail ?? terminalOffset + 1 };
+};
+
+/**
+ * lookUpCalls sends calls with an input that a node rejects. So it creates no child, and answers with those that exist.
+ * @param {(init: { json: unknown }) => Promise<{ calls: import("../steps/calls.js").Child[] }>} post sends a request to the calls of the run
+ * @param {string[]} keys
+ * @returns {LookUp<{ calls: import("../steps/calls.js").Child[] }>}
+ */
+export const lookUpCalls = (post, keys) => async ({ code, message }, isUnknown) => {
+  const doubt = new CallInDoubt(code, `${message}, but an earlier attempt may still create the child`);
+  const { calls } = await post({ json: { calls: keys.map((key) => ({ key, input: false })) } }).catch((error) => Promise.reject(isUnknown && hasCode(error, "too_large") ? doubt : error));
+  const exists = (/** @type {typeof calls[0]} */ { ended, endedAt }) => !ended || endedAt !== undefined;
+  if (isUnknown && !calls.every(exists)) throw doubt;
+  return calls.some(exists) ? { calls: calls.map((call) => (exists(call) ? call : { ...call, error: `${code}: ${message}` })) } : undefined;
+};
+
+/** @param {RunlogError} rejection */
+const unknown = (rejection) => new RunlogError("unreachable", `${rejection.message}, but an earlier attempt may have been carried out`, { cause: rejection });

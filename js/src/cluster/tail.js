@@ -1,0 +1,106 @@
+import { RunlogError } from "../error.js";
+import { pause } from "../platform/pause.js";
+import { checkEvents } from "./foreign.js";
+import { lineGroups } from "./lines.js";
+import { runPath, threadPath } from "./nodes.js";
+
+/** Nodes send something every 15 s. A connection that is silent for longer than this is dead. */
+const silentMs = 20_000;
+
+/**
+ * tail yields each event after an offset once and in order, through any node. It ends with the run.
+ * @param {import("./nodes.js").Nodes} nodes
+ * @param {string} runId
+ * @param {{ after?: number, live?: boolean, signal?: AbortSignal, query?: string }} options `query` has further parameters
+ * @returns {AsyncGenerator<{ offset: number, event: any }, void, void>}
+ */
+export async function* tail(nodes, runId, { after, live = true, signal, query = "" }) {
+  let next = Number(after ?? -1) + 1; // Last-Event-ID is a text
+  const path = () => runPath(runId, `/events?from=${next}${live ? "" : "&live=false&consistency=linearizable"}${query}`);
+  for await (const { id, event } of connections(nodes, path, live, signal)) {
+    const offset = Number(id);
+    if (offset < next) continue;
+    next = offset + 1;
+    yield { offset, event };
+    if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR") return;
+  }
+}
+
+/**
+ * follow yields the events of a thread after a cursor, one run after the other. It does not end by itself.
+ * @param {import("./nodes.js").Nodes} nodes
+ * @param {string} threadId
+ * @param {{ after?: string, signal?: AbortSignal, query?: string }} options
+ * @returns {AsyncGenerator<{ cursor: string, event: any }, void, void>}
+ */
+export async function* follow(nodes, threadId, { after: cursor = "c0.0", signal, query = "" }) {
+  const path = () => threadPath(threadId, `/events?after=${encodeURIComponent(cursor)}${query}`);
+  for await (const { id, event } of connections(nodes, path, true, signal)) {
+    cursor = id;
+    yield { cursor, event };
+  }
+}
+
+/**
+ * connections yields the events of one connection after the other. It ends if a node has no more events, or with the first
+ * connection if that is not live.
+ * @param {import("./nodes.js").Nodes} nodes
+ * @param {() => string} path says where the next connection begins
+ * @param {boolean} live
+ * @param {AbortSignal | undefined} signal
+ */
+async function* connections(nodes, path, live, signal) {
+  for (let idle = 0; ; idle++) {
+    const stream = await open(nodes, path(), signal);
+    if (!stream) return;
+    try {
+      for await (const received of events(stream)) {
+        idle = 0;
+        yield received;
+      }
+      if (!live) return;
+    } catch (error) {
+      signal?.throwIfAborted();
+      if (error instanceof RunlogError) throw error;
+    } finally {
+      stream.attempt.release();
+    }
+    nodes.next();
+    await pause(Math.min(2000, 20 * 2 ** idle) * (0.5 + Math.random() / 2), signal);
+  }
+}
+
+/**
+ * open resolves with a stream, or with nothing if the run has ended and there are no more events.
+ * @param {import("./nodes.js").Nodes} nodes
+ * @param {string} path
+ * @param {AbortSignal | undefined} signal
+ */
+function open(nodes, path, signal) {
+  return nodes.send(path, { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity }, async (response, attempt) => {
+    await checkEvents(response);
+    return response.status === 204 || !response.body ? null : { body: response.body, attempt: attempt.keep() };
+  });
+}
+
+/**
+ * events reads server-sent events.
+ * @param {{ body: import("./lines.js").Bytes, attempt: { abort(why: unknown): void } }} stream
+ */
+async function* events({ body, attempt }) {
+  const silent = () => attempt.abort(new Error("the connection is silent"));
+  let timer = setTimeout(silent, silentMs);
+  let id = "";
+  try {
+    for await (const lines of lineGroups(body)) {
+      clearTimeout(timer);
+      for (const line of lines) {
+        if (line.startsWith("id:")) id = line.slice(3).trim();
+        else if (line.startsWith("data:")) yield { id, event: JSON.parse(line.slice(5)) };
+      }
+      timer = setTimeout(silent, silentMs);
+    }
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,126 @@
+import { grantsOf } from "./access.js";
+import { isTaken } from "./history.js";
+
+/** The members that name a run, a thread or a schedule, and the members of a thread that have such members themselves. */
+const ids = ["runId", "threadId", "parentRunId", "byRunId", "callerRunId", "takenBy", "retryOf", "firstRunId", "scheduleId", "lastRunId"];
+const nested = ["activeRun", "runs", "queued", "interrupts"];
+/** The members of a grant that say what it applies to. */
+const objects = ["prefix", "thread", "run", "stream"];
+
+/**
+ * translate returns a copy of an object with other values for some of its members.
+ * @template T
+ * @param {T} object
+ * @param {string[]} members
+ * @param {(value: any) => unknown} change
+ * @returns {T}
+ */
+function translate(object, members, change) {
+  if (typeof object !== "object" || object === null) return object;
+  const copy = /** @type {any} */ ({ ...object });
+  for (const member of members) if (copy[member] !== undefined) copy[member] = change(copy[member]);
+  return copy;
+}
+
+const isAboutRun = (/** @type {any} */ event) => typeof event?.type === "string" && event.type.startsWith("RUN_");
+const isAboutQueue = (/** @type {any} */ event) => event?.type === "CUSTOM" && event.name === "runlog.queued" && Array.isArray(event.value?.runIds);
+
+/**
+ * Tenant translates between the ids of a program and those of the cluster. With the tenant `acme`, the program's `chat-1`
+ * is `acme:chat-1` in the cluster. So a library or a page can choose ids, and they always belong to this tenant.
+ */
+export class Tenant {
+  #nodes;
+
+  /**
+   * @param {import("./nodes.js").Nodes} nodes
+   * @param {string} [name]
+   */
+  constructor(nodes, name = "") {
+    this.#nodes = nodes;
+    const plain = String(name).replace(/:$/, "");
+    if (plain.includes(":")) throw new TypeError(`runlog: the tenant ${JSON.stringify(name)} contains ":". A tenant is the part of an id before the first ":"`);
+    /** What the ids of the cluster begin with. It is empty if the program has no tenant: then nothing is translated. */
+    this.prefix = plain && `${plain}:`;
+  }
+
+  /**
+   * inCluster returns the id that the cluster has. An id that has its tenant already stays as it is.
+   * @template T
+   * @param {T} id
+   * @returns {T}
+   */
+  inCluster(id) {
+    if (typeof id !== "string" || id.startsWith(this.prefix)) return id;
+    return /** @type {any} */ (this.prefix + id);
+  }
+
+  /**
+   * inProgram is the reverse of `inCluster`.
+   * @template T
+   * @param {T} id
+   * @returns {T}
+   */
+  inProgram(id) {
+    if (typeof id !== "string" || !id.startsWith(this.prefix)) return id;
+    const plain = id.slice(this.prefix.length);
+    return plain === "" || plain.startsWith(this.prefix) ? id : /** @type {any} */ (plain);
+  }
+
+  /**
+   * sent returns an object with the ids of the cluster.
+   * @template T
+   * @param {T} object
+   * @returns {T}
+   */
+  sent(object) {
+    return this.prefix ? translate(object, ids, (id) => this.inCluster(id)) : object;
+  }
+
+  /**
+   * received returns an object with the ids of the program: a run, a thread with its runs, or a question.
+   * @template T
+   * @param {T} object
+   * @returns {T}
+   */
+  received(object) {
+    if (!this.prefix) return object;
+    const inner = (/** @type {any} */ value) => (Array.isArray(value) ? value.map((item) => this.received(item)) : this.received(value));
+    return translate(translate(object, ids, (id) => this.inProgram(id)), nested, inner);
+  }
+
+  /** @param {import("../../index.js").Grant} grant */
+  grant(grant) {
+    return translate(grant, objects, (id) => this.inCluster(id));
+  }
+
+  /**
+   * sentEvent is `sent` for an event. Only events about runs name runs.
+   * @param {any} event
+   */
+  sentEvent(event) {
+    return isAboutRun(event) ? this.sent(event) : event;
+  }
+
+  /** @param {any} event */
+  receivedEvent(event) {
+    if (isAboutQueue(event)) return { ...event, value: { ...event.value, runIds: event.value.runIds.map((/** @type {string} */ id) => this.inProgram(id)) } };
+    if (isTaken(event)) return { ...event, value: this.received(event.value) };
+    return isAboutRun(event) ? this.received(event) : event;
+  }
+
+  /**
+   * newRun returns an id for a run that the program does not name, or nothing if the cluster chooses one. A node with
+   * access control gives the run the tenant of its thread, and a ticket for a thread may not name runs. An open node gives
+   * the run no tenant.
+   * @param {string | undefined} threadId
+   * @param {string} key the same key gives the same id
+   * @param {AbortSignal} [signal]
+   * @returns {Promise<string | undefined>}
+   */
+  async newRun(threadId, key, signal) {
+    if (this.prefix === "") return undefined;
+    if (threadId !== undefined && (await grantsOf(this.#nodes, { signal }))) return undefined;
+    return this.inCluster(key);
+  }
+}

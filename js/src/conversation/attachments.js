@@ -1,0 +1,179 @@
+// Notes for rejected attachments. See _attachments.py.
+import { digest } from "../platform/digest.js";
+import { writerOf } from "./earlier-records.js";
+import { Verdicts, callOf, mostNames, refusals } from "./verdicts.js";
+
+/** @typedef {Record<string, any>} Json */
+/** @typedef {import("./earlier-records.js").EarlierRecords} EarlierRecords */
+
+export const leftOut = { type: "text", text: "[left out: an attachment that could not be read]" };
+
+const contentMembers = "source image_url image file input_audio inlineData inline_data fileData file_data value data base64 url file_url fileUri file_uri file_id reference".split(" ");
+
+/** The export has a text file as this line and its text. */
+const textFileHead = /^\[\w+ (text\/|application\/json).{0,999}\]\n(?!\[left out)/gm;
+
+/** @param {Json} message @returns {any[]} */
+const partsOf = ({ role = "user", parts, content = parts }) => (role === "user" ? [content ?? []].flat() : []);
+
+/** @param {any} part */
+const isAttachment = (part) => (part?.type ? !/text$|^tool_/.test(part.type) : typeof part === "object" && contentOf(part));
+
+/** @param {any} part @returns {string} */
+const textOf = (part) => [part, part?.text, part?.type === "text" && part.content].find((text) => typeof text === "string") ?? "";
+
+/** @param {Json} message */
+export const filesOf = (message) => partsOf(message).flatMap((part) => (isAttachment(part) ? [part] : textOf(part).match(textFileHead) ?? []));
+
+/** @param {Json} message @returns {Json[]} */
+export const attachmentsOf = (message) => partsOf(message).filter(isAttachment);
+
+/** @param {any} part @returns {string | undefined} */
+function contentOf(part) {
+  if (typeof part === "string" || part instanceof URL) return String(part);
+  if (part?.byteLength >= 0) return /** @type {any} */ (globalThis).Buffer?.from(part).toString("base64") ?? String(part.byteLength);
+  const member = contentMembers.find((name) => part?.[name]);
+  return member && contentOf(part[member]);
+}
+
+/** sampleOf is the same for all spellings of base64. @param {Json} part */
+function sampleOf(part) {
+  let text = String(contentOf(part)).replace(/^data:[^,]*,/, "");
+  if (/^(\w{2,5}:|file)/.test(text)) return URL.canParse(text) ? new URL(text).href : text;
+  if (text.includes("\n") || text.includes(" ")) text = text.replace(/\s/g, "");
+  text = text.split("=", 1)[0];
+  if (text.length % 4) text = text.slice(0, -1); // the export clears its unused bits
+  let sample = text.length + text.slice(0, 1024) + text.slice(-1024);
+  for (let at = 0; at < text.length; at += (text.length >> 10) + 1) sample += text[at];
+  return sample.replace(/[-_+/]/g, "/");
+}
+
+/** @param {Json} part */
+const nameOf = async (part) => (await digest(sampleOf(part))).slice(0, 8);
+
+/**
+ * markOf names the attachments of a prompt for its record.
+ * @param {unknown} prompt
+ * @param {string | undefined} model that gets it
+ * @param {Set<string>} [expected] the models that the run has made histories for. If it asks another one, that gets their notes
+ */
+export async function markOf(prompt, model, expected = new Set()) {
+  const parts = [prompt].flat().flatMap((message) => filesOf(message ?? {})).slice(-mostNames);
+  const promptFor = model ? [model, ...(expected.has(model) ? [] : expected)] : [];
+  return parts.length > 0 ? { attachments: await Promise.all(parts.map(nameOf)), promptFor } : { textOnly: true };
+}
+
+/**
+ * readRejected returns the attachments of earlier messages that a model has rejected.
+ * @param {import("../steps/steps.js").Steps} steps
+ * @param {Json[]} messages up to the question of the run
+ * @param {string} [model] without it, the calls of all models count
+ */
+export async function readRejected({ earlierRecords, runId }, messages, model) {
+  const newest = messages.findLastIndex(({ role }) => role === "user"), verdicts = new Verdicts(messages);
+  for (let at = 0; at < newest; at++) for (const part of attachmentsOf(messages[at])) verdicts.files.push({ at, part, name: await nameOf(part), failures: 0 });
+  if (verdicts.files.length > 0) await follow(earlierRecords, messages, newest, verdicts, model);
+  const rejected = verdicts.files.filter(({ rejection }) => rejection);
+  if (rejected.some(({ rejection }) => rejection?.answers === 0)) console.warn(`runlog: run ${runId} leaves out attachments, because a provider has rejected a prompt with them`);
+  return new Set(rejected.map(({ part }) => part));
+}
+
+/**
+ * follow reads the earlier runs, back to one that got answers with all attachments.
+ * @param {EarlierRecords} earlier
+ * @param {Json[]} messages
+ * @param {number} newest
+ * @param {Verdicts} verdicts
+ * @param {string} [model]
+ */
+async function follow(earlier, messages, newest, verdicts, model) {
+  const runIds = await earlier.runIds(), all = new Set(runIds), runs = [];
+  const spoken = new Map(messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]));
+  for (const runId of runIds.reverse()) {
+    const made = await earlier.once(`calls ${runId}`, () => callsOf(earlier, runId));
+    const calls = made.filter(({ models }) => !model || models.length === 0 || models.includes(model)), works = calls.every(({ isAnswered }) => isAnswered);
+    let end = spoken.get(runId) ?? -1;
+    if (end < 0 || !works) {
+      const lastId = await earlier.once(`last ${runId}`, async () => (await earlier.read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id);
+      end = Math.max(end, messages.findLastIndex(({ id }) => id === lastId));
+    }
+    if (end < 0 || end >= newest) continue;
+    runs.unshift({ made, calls, end });
+    const names = verdicts.files.filter(({ at }) => at <= end).map(({ name }) => name).join();
+    if (!names || (works && calls.some((call) => call.names?.join() === names))) break;
+  }
+  for (const { made, calls, end } of runs) verdicts.judge(made, calls, end);
+}
+
+/** @param {EarlierRecords} earlier @param {string} runId */
+async function callsOf(earlier, runId) {
+  const calls = [], others = [];
+  let hasFailed = false;
+  for await (const record of earlier.of(runId)) {
+    hasFailed ||= "failure" in record;
+    if (/(^|\/)model[#:][^/]*$/.test(record.step)) calls.push(callOf(record));
+    else if (record.failure ?? record.cause) others.push({ ...callOf({ error: "", cause: record.failure ?? record.cause }), isOther: true });
+  }
+  // A model that has answered keeps its attachments, unless another one has failed the run with them.
+  const served = calls.filter(({ isAnswered }) => isAnswered && !hasFailed).map(({ models }) => models[0]);
+  for (const call of calls) call.models = call.models.filter((model, at) => at === 0 || !served.includes(model));
+  if (calls.every(({ isAnswered }) => isAnswered)) calls.push(...others.filter(({ status, blames }) => refusals.includes(status) && blames === "attachment"));
+  return calls.filter(({ isAnswered, blames }) => isAnswered || blames);
+}
+
+/**
+ * withNotes returns a prompt with notes in the place of rejected attachments.
+ * @param {any[]} prompt
+ * @param {Json[]} messages the conversation
+ * @param {Set<Json>} rejected
+ */
+export function withNotes(prompt, messages, rejected, isExport = false) {
+  if (rejected.size === 0) return prompt;
+  const known = messages.flatMap(attachmentsOf), samples = known.map(sampleOf);
+  /** @type {Map<Json, Json | undefined>} */
+  const originals = new Map();
+  for (const part of prompt.flatMap(attachmentsOf).reverse()) {
+    const at = samples.lastIndexOf(sampleOf(part));
+    samples[at] = "";
+    originals.set(part, known[at]);
+  }
+  for (const message of isExport ? [] : messages) {
+    const missing = attachmentsOf(message).filter((part) => samples[known.indexOf(part)]), bad = missing.find((part) => rejected.has(part));
+    const converted = bad ? attachmentsOf(copyOf(message, messages, prompt)).filter((part) => !originals.get(part)) : [];
+    converted.forEach((part, at) => originals.set(part, converted.length === missing.length ? missing[at] : bad));
+  }
+  const texts = isExport ? rejectedTexts(known, rejected) : [];
+  /** @type {(part: any) => unknown} */
+  const noted = (part) => {
+    if (Array.isArray(part)) return part.map(noted);
+    if (typeof part === "string") return texts.reduce((rest, text) => rest.replaceAll(`]\n${text}`, `]\n${leftOut.text}`), part);
+    return rejected.has(originals.get(part) ?? {}) ? { ...leftOut } : part?.text ? { ...part, text: noted(part.text) } : part;
+  };
+  return prompt.map((message) => (message.role === "user" && message.content ? { ...message, content: noted(message.content) } : message));
+}
+
+/** copyOf finds a message in a host's prompt by its text, or else by its place. @param {Json} message @param {...Json[]} lists */
+function copyOf(message, ...lists) {
+  const [known, asked] = lists.map((list) => list.filter(({ role }) => role === "user"));
+  const [alike, copies] = [known, asked].map((list) => list.filter((one) => partsOf(one).map(textOf).join("") === partsOf(message).map(textOf).join("")));
+  const copy = copies.at(alike.indexOf(message) - alike.length) ?? (asked.length === known.length && asked[known.indexOf(message)]);
+  return copy && copy !== asked.at(-1) ? copy : {};
+}
+
+/** @param {Json[]} known @param {Set<Json>} rejected */
+function rejectedTexts(known, rejected) {
+  const [kept, texts] = [false, true].map((verdict) => known.filter((part) => rejected.has(part) === verdict).flatMap(decoded));
+  return texts.filter((text) => text && !kept.some((other) => other.startsWith(text))).sort().reverse();
+}
+
+/** @param {Json} part */
+function decoded({ source }) {
+  try {
+    const [head = "", type] = /^data:([^,]*);base64,/.exec(source.value) ?? [];
+    if (!/^(text\/|application\/json)/i.test(type || source.mimeType)) return [];
+    const bytes = atob(source.value.slice(head.length).replaceAll("-", "+").replaceAll("_", "/").replaceAll("=", ""));
+    return [decodeURIComponent(escape(bytes))];
+  } catch {
+    return [];
+  }
+}

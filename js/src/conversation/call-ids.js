@@ -1,0 +1,45 @@
+import { asSent } from "../cluster/history.js";
+import { digest } from "../platform/digest.js";
+
+/** An id inside an event has at most 1,024 bytes. Those of results and questions add something to the id of their call. */
+const mostBytes = 1000;
+
+/**
+ * shortIdOf returns what the log and the framework get for an id that is too long, or else nothing. LiteLLM puts the thought
+ * signature of Gemini into an id, so the call must keep the original for later prompts.
+ * @param {unknown} id
+ */
+export const shortIdOf = (id) => (typeof id === "string" && new TextEncoder().encode(id).length > mostBytes ? digest(id).then((hash) => `call_${hash}`) : undefined);
+
+/**
+ * numberedCalls returns two functions that give the calls and the results of one prompt their ids, in the order of the prompt.
+ * Some providers use an id again. The transcript then adds something to it, but the framework of the same run does not. So the ids
+ * must depend on nothing but the prompt so far, or a later prompt would not begin with the earlier one.
+ */
+export function numberedCalls() {
+  /** @type {Map<string, number>} */
+  const uses = new Map();
+  /** @type {Map<string, string>} */
+  const newest = new Map();
+  /** One answer can have an id twice. @type {Set<string>} */
+  const unanswered = new Set();
+  return {
+    /**
+     * @param {string} id
+     * @param {unknown} [original] if `id` begins with a short one
+     */
+    ofCall(id, original) {
+      if (unanswered.has(id)) return newest.get(id);
+      unanswered.add(id);
+      const sent = asSent(id), use = (uses.get(sent) ?? 0) + 1, numbered = use > 1 ? `${sent}--${use}` : sent;
+      uses.set(sent, use);
+      newest.set(id, typeof original === "string" ? numbered.replace(/^call_\w{32}/, () => original) : numbered);
+      return newest.get(id);
+    },
+    /** @param {string} id */
+    ofResult(id) {
+      unanswered.delete(id);
+      return newest.get(id) ?? id;
+    },
+  };
+}

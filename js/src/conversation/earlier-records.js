@@ -1,0 +1,85 @@
+// The step records of the earlier runs of a branch. They have what the conversation does not show.
+import { runPath } from "../cluster/nodes.js";
+import { hasCode } from "../error.js";
+import { warnOnce } from "../warnings.js";
+
+/** @typedef {Record<string, any>} Json */
+
+/** A client keeps about so many characters of what it has read. Each later turn needs it again. */
+const memoryChars = 32 << 20, entryChars = 200;
+
+/** The least recently used text comes first. @type {WeakMap<object, { texts: Map<string, string>, chars: number }>} */
+const memories = new WeakMap();
+
+/** EarlierRecords reads for the host of one run. */
+export class EarlierRecords {
+  #nodes;
+  #hold;
+
+  /**
+   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {import("../holding/hold.js").Hold} hold
+   */
+  constructor(nodes, hold) {
+    this.#nodes = nodes;
+    this.#hold = hold;
+  }
+
+  /** runIds returns the earlier runs, the oldest first. @returns {Promise<string[]>} */
+  async runIds() {
+    const { runIds = [] } = await this.read(this.#hold.runId, "/transcript?scope=branch&at=0&messages=0");
+    return runIds.filter((/** @type {string} */ runId) => runId !== this.#hold.runId);
+  }
+
+  /** of yields the contents of a run's records. @param {string} runId @returns {AsyncGenerator<Json>} */
+  async *of(runId) {
+    for (let page = { next: 0, tail: 1, records: /** @type {Json[]} */ ([]) }; page.next < page.tail; ) {
+      page = await this.read(runId, `/records?from=${page.next}`);
+      for (const { event } of page.records ?? []) yield event.event ?? {};
+    }
+  }
+
+  /**
+   * once returns a copy of what a function has found out about an ended run.
+   * @template T
+   * @param {string} key
+   * @param {() => Promise<T>} find
+   * @returns {Promise<T>}
+   */
+  async once(key, find) {
+    const memory = memories.get(this.#nodes) ?? { texts: new Map(), chars: 0 }, { texts } = memory;
+    memories.set(this.#nodes, memory);
+    const text = texts.get(key) ?? JSON.stringify((await find()) ?? null);
+    const forget = (/** @type {string} */ old) => {
+      if (texts.has(old)) memory.chars -= texts.get(old).length + entryChars;
+      texts.delete(old);
+    };
+    forget(key);
+    texts.set(key, text);
+    for (memory.chars += text.length + entryChars; memory.chars > memoryChars; ) forget(texts.keys().next().value);
+    return JSON.parse(text);
+  }
+
+  /**
+   * read returns an empty answer if this host may not read it, or if the run is gone.
+   * @param {string} runId
+   * @param {string} path with a query
+   */
+  read(runId, path) {
+    return this.#nodes.json(runPath(runId, `${path}&consistency=linearizable`), { signal: this.#hold.signal, patienceMs: Infinity })
+      .catch((error) => {
+        if (hasCode(error, "forbidden")) warnOnce("this host may not read the steps of earlier runs, so prompts lack their signatures and keep rejected attachments. Give it write for the whole thread");
+        return hasCode(error, "forbidden", "run_not_found", "run_deleted") ? {} : Promise.reject(error);
+      });
+  }
+}
+
+/**
+ * writerOf returns the run whose step has said a message. The id of such a message contains `RUN-EPOCH-NUMBER`.
+ * @param {string} id
+ * @param {Set<unknown>} runIds
+ */
+export function writerOf(id, runIds) {
+  const starts = [0, ...[...id.matchAll(/-/g)].map(({ index }) => index + 1)], ends = [...id.matchAll(/(?=-\d+-\d+)/g)].reverse();
+  for (const start of starts) for (const { index } of ends) if (runIds.has(id.slice(start, index))) return id.slice(start, index);
+}

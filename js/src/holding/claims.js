@@ -1,0 +1,165 @@
+import { explained } from "../cluster/access.js";
+import { claimsLevel } from "../cluster/level.js";
+import { hasCode } from "../error.js";
+import { pause } from "../platform/pause.js";
+import { Clock } from "./clock.js";
+
+/**
+ * @typedef {Object} Claimed a run whose lease a claim has given to this process
+ * @property {string} runId
+ * @property {string} threadId
+ * @property {number} epoch
+ * @property {number} tail
+ * @property {number} takeoverMs
+ * @property {Clock} clock
+ * @property {string} instance names the call of `serve`
+ * @property {number} askedAt the lease has not begun before this time of `performance.now`
+ * @property {number} [stayMs] how long the host may keep the run while it only waits for children
+ * @property {unknown[]} [records] empty, if the host has nothing to read
+ * @property {unknown[]} [earlier] the same
+ * @property {string} [callerRunId]
+ * @property {import("../../index.js").ServeContext["callerStatus"]} [callerStatus]
+ * @property {string} [retryOf]
+ * @property {string} [firstRunId]
+ * @property {import("../../index.js").Creator} [createdBy]
+ * @property {object} [limit]
+ * @property {number} [scheduledAt]
+ * @property {Record<string, any>} [input] absent if the answer would have been too large or too slow
+ * @property {Array<Record<string, any>>} [messages] the same, and if they are long
+ * @property {Record<string, any>} [metadata] the same. An older node never sends it
+ * @property {string} [agent]
+ * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted
+ */
+
+/** The most runs that one claim can ask for. */
+const maxRuns = 1000;
+/** A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a whole burst. */
+const fewRuns = 4;
+/** How long a host tries to say that it leaves. */
+const leaveMs = 1000;
+/** A longer conversation does not come with its claim. The host reads what its copy of the thread lacks. */
+const messageBytes = 128 << 10;
+
+/** Claims asks the cluster for the runs of one `serve`. */
+export class Claims {
+  #nodes;
+  #level;
+  #wanted;
+  /** By this name the cluster knows which runs this host has given back. */
+  #instance = crypto.randomUUID();
+  /** The most runs that the next claim asks for. */
+  #portion = fewRuns;
+  #hasClaimed = false;
+  /** Ends the requests that follow the last claim. */
+  #abandon = new AbortController();
+  /** Ends the wait of the claim in progress. @type {(() => void) | undefined} */
+  hurry;
+
+  /**
+   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {import("../cluster/level.js").Level} level
+   * @param {Wanted} wanted
+   */
+  constructor(nodes, level, wanted) {
+    this.#nodes = nodes;
+    this.#level = level;
+    this.#wanted = wanted;
+  }
+
+  /**
+   * possible resolves when the cluster has claims, or the signal aborts.
+   * @param {AbortSignal} signal
+   */
+  async possible(signal) {
+    for (let warned = false; !signal.aborted; warned = true) {
+      try {
+        return await this.#level.need(claimsLevel, "serve", signal, Infinity);
+      } catch (error) {
+        if (signal.aborted) return;
+        if (!hasCode(error, "upgrade_pending")) throw error;
+        if (!warned) console.warn(`runlog: ${error.message}. Until then, this process answers no runs.`);
+      }
+    }
+  }
+
+  /** The most runs that the next claim should ask for. */
+  get portion() {
+    return Math.min(this.#portion, maxRuns);
+  }
+
+  /**
+   * next returns up to `max` runs. When the signal aborts, it returns the runs that the cluster has given until then.
+   * @param {number} max
+   * @param {number} waitMs
+   * @param {AbortSignal} signal
+   * @returns {Promise<Claimed[]>}
+   */
+  async next(max, waitMs, signal) {
+    const key = crypto.randomUUID();
+    this.#hasClaimed = true;
+    try {
+      const runs = await this.#unlessHurried(key, max, this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs: Math.max(waitMs, 5000) + 2000, polls: true }));
+      this.#portion = Math.max(fewRuns, Math.floor(runs.length * 1.5));
+      return runs;
+    } catch (error) {
+      if (!signal.aborted) throw await explained(this.#nodes, error, this.#wanted.prefix);
+      if (max === 0) return [];
+      // The answer may be on its way. A repetition ends the claim, and gets its runs. If it fails, their leases expire.
+      return this.#repeat(key);
+    }
+  }
+
+  /** leave says that this host is gone, so that the next ready run wakes another one at once. If it fails, that takes a lease. */
+  async leave() {
+    if (!this.#hasClaimed) return;
+    const init = { method: "POST", json: { ...this.#wanted, max: 0 }, signal: this.#abandon.signal, patienceMs: leaveMs, attemptMs: leaveMs };
+    await this.#nodes.json(`/v1/claims?instance=${this.#instance}&leaves=true`, init).catch(() => {});
+  }
+
+  /** abandon ends the last requests, because the time of a drain is over. */
+  abandon() {
+    this.#abandon.abort();
+  }
+
+  /**
+   * unlessHurried lets `hurry` end a claim with repetitions. It does not abort the claim, because a repetition can overtake it,
+   * and then nobody would get its runs.
+   * @param {string} key
+   * @param {number} max
+   * @param {Promise<Claimed[]>} claim
+   */
+  async #unlessHurried(key, max, claim) {
+    const answered = new AbortController();
+    /** @type {Claimed[]} */
+    const runs = [];
+    const repeat = async () => {
+      for (; !answered.signal.aborted; await pause(50, answered.signal)) runs.push(...(await this.#repeat(key)));
+    };
+    /** @type {Promise<void> | undefined} */
+    let repeating;
+    this.hurry = max === 0 ? undefined : () => void (repeating ??= repeat());
+    runs.push(...(await claim.finally(() => answered.abort())));
+    await repeating;
+    return [...new Map(runs.map((run) => [run.runId, run])).values()];
+  }
+
+  /** @param {string} key */
+  #repeat(key) {
+    return this.#send(key, 0, 0, { signal: this.#abandon.signal, patienceMs: 2000, attemptMs: 5000 }).catch(() => []);
+  }
+
+  /**
+   * @param {string} key
+   * @param {number} max
+   * @param {number} waitMs
+   * @param {import("../cluster/nodes.js").Init} init
+   * @returns {Promise<Claimed[]>}
+   */
+  async #send(key, max, waitMs, init) {
+    const sentAt = performance.now();
+    const { runs, waitedMs = 0, stayMs, ...reading } = await this.#nodes.json(`/v1/claims?instance=${this.#instance}&messageBytes=${messageBytes}`, { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
+    const clock = new Clock(reading, performance.now() - sentAt - waitedMs);
+    const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a repetition gets the leases of an earlier request
+    return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt, stayMs, instance: this.#instance }));
+  }
+}

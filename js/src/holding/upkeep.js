@@ -1,0 +1,94 @@
+import { Appends } from "../cluster/appends.js";
+import { RunlogError } from "../error.js";
+import { Cancels } from "./cancels.js";
+import { cancelled } from "./hold.js";
+import { Skips } from "./skips.js";
+
+/** @typedef {import("./hold.js").Hold} Hold */
+
+/** Whether timers and requests end with the incoming request that has made them. Runs of different requests then can share none. */
+export const isBoundToRequests = () => globalThis.navigator?.userAgent === "Cloudflare-Workers";
+
+/** Upkeep has the timers and requests that runs share: for their renewals, their appends, their cancels and the clock of a test. */
+export class Upkeep {
+  #nodes;
+  #keeper;
+  #cancels;
+  #skips;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  #due = 0; // when the timer fires
+
+  /**
+   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {{ holder: string, holds(): Hold[], drop(hold: Hold): void }} keeper `holds` returns the runs that are kept up here
+   */
+  constructor(nodes, keeper) {
+    this.#nodes = nodes;
+    this.#keeper = keeper;
+    this.#cancels = new Cancels(nodes, keeper.holder);
+    this.#skips = new Skips(nodes);
+    this.appends = new Appends(nodes);
+  }
+
+  /** @param {Hold} hold */
+  watch(hold) {
+    if (hold.use === "written") this.#cancels.watch(hold);
+    if (hold.clock?.canSkip) this.#skips.watch(hold); // the hold can be from an older copy of this package
+    if (!this.#timer || this.#due > Date.now() + hold.leaseMs / 4) this.#plan();
+  }
+
+  /** @param {Hold} hold */
+  forget(hold) {
+    this.#cancels.forget(hold);
+    this.#skips.forget(hold);
+  }
+
+  /**
+   * hasEnded reports whether the platform has ended the request in which a run was kept up. Nothing says so, but the timer
+   * fires no more. A renewal takes at most a lease and a quarter.
+   * @param {Hold} hold
+   */
+  hasEnded(hold) {
+    return isBoundToRequests() && Date.now() > this.#due + 1.5 * hold.leaseMs;
+  }
+
+  /** plan makes sure that the next renewal comes after a quarter of the shortest lease. */
+  #plan() {
+    const ms = Math.min(...this.#keeper.holds().map((hold) => hold.leaseMs)) / 4;
+    const due = Date.now() + ms;
+    if (ms === Infinity || (this.#timer && this.#due <= due)) return;
+    clearTimeout(this.#timer);
+    this.#due = due;
+    this.#timer = setTimeout(async () => {
+      await this.#renew(ms);
+      this.#timer = undefined;
+      this.#plan();
+    }, ms);
+    /** @type {any} */ (this.#timer).unref?.(); // a process with nothing else to do may exit
+  }
+
+  /**
+   * renew renews all runs with one request. It never concludes from the time that a lease is lost: a run belongs to this
+   * process until another one takes it.
+   * @param {number} ms
+   */
+  async #renew(ms) {
+    const holds = this.#keeper.holds().filter((hold) => !hold.signal.aborted);
+    if (holds.length === 0) return;
+    const sentAt = performance.now();
+    try {
+      const { runs } = await this.#nodes.json("/v1/leases", {
+        method: "PUT", patienceMs: 4 * ms, attemptMs: Math.max(500, ms),
+        json: { holder: this.#keeper.holder, runs: holds.map(({ runId, epoch }) => ({ runId, epoch })) },
+      });
+      for (const [i, run] of runs.entries()) {
+        if (run.ok) holds[i].confirm?.(sentAt); // the hold can be from an older copy of this package
+        if (run.cancelRequested) holds[i].stop(cancelled(run.runId));
+        if (run.code === "run_ended" && holds[i].writes) continue; // the append may have ended the run. Its answer tells
+        if (!run.ok) holds[i].stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
+        if (holds[i].signal.aborted && holds[i].use === "idle") this.#keeper.drop(holds[i]);
+      }
+    } catch {} // the next renewal follows
+  }
+}

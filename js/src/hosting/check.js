@@ -1,0 +1,153 @@
+// New code replays the records of open runs as their next host would, but with a hold that writes nothing.
+import { Appends } from "../cluster/appends.js";
+import { filterQuery } from "../cluster/filter.js";
+import { readInput, readMessages } from "../cluster/history.js";
+import { runPath } from "../cluster/nodes.js";
+import { RunlogError, hasCode } from "../error.js";
+import { Clock } from "../holding/clock.js";
+import { Hold } from "../holding/hold.js";
+import { Seats } from "../holding/seats.js";
+import { checkCount, wrong } from "../options/checks.js";
+import { pause } from "../platform/pause.js";
+import { sharedController } from "../platform/signals.js";
+import { textOf } from "../steps/errors.js";
+
+/**
+ * @typedef {import("../client/client.js").Client} Client
+ * @typedef {import("../../index.js").RunInfo} RunInfo
+ * @typedef {import("../../index.js").Checked["diverged"][number]} Diverged
+ */
+
+/** So many runs are read and replayed at the same time. */
+const lanes = 16;
+/** An agent that needs longer probably waits for a missing call. Its lane goes on, so that these waits overlap. */
+const laneMs = 100;
+/** The time of the earlier hosts includes the sleeps that they have kept. So only this much of it delays the verdict. */
+const earlierMs = 10_000;
+/** How long an agent may stay in code outside steps before the end of the records. */
+const patienceMs = 30_000;
+
+/**
+ * check calls an agent for the open runs. index.d.ts describes it.
+ * @param {Client} log
+ * @param {(context: any) => unknown} agent
+ * @param {import("../../index.js").CheckOptions} options
+ * @returns {Promise<import("../../index.js").Checked>}
+ */
+export async function check(log, agent, options) {
+  if (typeof agent !== "function") throw wrong("the first argument of check", "a function", agent);
+  const { signal } = options, max = options.max ?? Infinity;
+  if (max !== Infinity) checkCount("max", max);
+  signal?.throwIfAborted();
+  const stop = sharedController(), abort = () => stop.abort(signal?.reason);
+  signal?.addEventListener("abort", abort);
+
+  const runs = openRuns(log, { ...options, max, signal: stop.signal });
+  /** @type {Array<Promise<Diverged | undefined | void>>} */
+  const verdicts = [];
+  const lane = async () => {
+    for await (const run of runs) {
+      stop.signal.throwIfAborted();
+      await new Promise((goOn) => {
+        verdicts.push(replay(log, agent, run, stop.signal, () => void pause(laneMs).then(goOn)).catch((error) => stop.abort(error)).finally(() => goOn(undefined)));
+      });
+    }
+  };
+  await Promise.all(Array.from({ length: lanes }, () => lane().catch((error) => stop.abort(error))));
+  const diverged = (await Promise.all(verdicts)).flatMap((verdict) => verdict ?? []);
+  signal?.removeEventListener("abort", abort);
+  stop.signal.throwIfAborted();
+  return { checked: verdicts.length, diverged };
+}
+
+/**
+ * openRuns yields the selected runs, the oldest first, with the ids of the cluster. A list can only select by the id of the run,
+ * and `serve` selects by that of the thread.
+ * @param {Client} log
+ * @param {import("../../index.js").CheckOptions & { max: number }} options
+ * @returns {AsyncGenerator<RunInfo>}
+ */
+async function* openRuns(log, { agent, prefix, max, signal }) {
+  const query = await filterQuery(log, { agent, status: "running", signal }, { order: "asc" });
+  const start = log._tenant.inCluster(prefix ?? "");
+  for (let count = 0; ; ) {
+    const { runs, nextCursor } = await log._nodes.json(`/v1/runs?${query}`, { signal });
+    for (const run of runs) {
+      if ((run.agent || undefined) !== (agent ?? undefined) || !(run.runId.startsWith(start) || run.threadId.startsWith(start))) continue;
+      yield run;
+      if (++count === max) return;
+    }
+    if (!nextCursor) return;
+    query.set("cursor", nextCursor);
+  }
+}
+
+/**
+ * replay returns why an agent cannot continue a run. It rejects if the cluster does not give the run.
+ * @param {Client} log
+ * @param {(context: any) => unknown} agent
+ * @param {RunInfo} run
+ * @param {AbortSignal} signal
+ * @param {() => void} onCall is called when the run is read
+ * @returns {Promise<Diverged | undefined>}
+ */
+async function replay(log, agent, run, signal, onCall) {
+  if (run.tail === 0) return undefined;
+  const { _nodes: nodes, _tenant: tenant } = log;
+  const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal }) : run;
+  const hold = new Reading(nodes, { ...run, createdBy });
+  /** Set when the agent is called. @type {import("../steps/steps.js").Steps | undefined} */
+  let called;
+  /** @type {ReturnType<typeof setInterval> | undefined} */
+  let timer;
+  const { runId, done } = log._start(hold, agent, { signal }, async (steps) => {
+    if (!steps.used) throw new RunlogError("released", "the run has no steps"); // an agent that returns events would begin its work
+    const [input = {}, messages] = await Promise.all([readInput(nodes, hold), readMessages(nodes, hold)]);
+    const context = { takenOver: true, input, messages: await steps.completed(messages), callerRunId: tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus };
+    const end = performance.now() + patienceMs;
+    timer = setInterval(() => (steps.missing === undefined || performance.now() > end) && hold.stop(new RunlogError("released", "the check is over")), laneMs);
+    called = steps;
+    onCall();
+    return context;
+  });
+  const { error } = await done.finally(() => clearInterval(timer));
+  if (!called) return error && !hasCode(error, "released", "run_not_found", "run_deleted") ? Promise.reject(error) : undefined;
+  const step = called.missing;
+  if (step === undefined) return undefined;
+  if (hasCode(error, "context_lost") && run.lease?.state === "held") return undefined; // the tool that seems cut off still runs
+  return { runId, step, message: messageOf(step, error) };
+}
+
+/**
+ * @param {string} step
+ * @param {unknown} error
+ */
+function messageOf(step, error) {
+  if (hasCode(error, "steps_diverged", "context_lost")) return error.message;
+  if (error === undefined) return `The agent has not called the step ${step} within ${patienceMs / 1000} s.`;
+  return `The agent throws before it calls the step ${step}: ${textOf(error)}`;
+}
+
+/** Reading stands for the hold of a run's next host. It has no lease, and drops what it should write. */
+class Reading extends Hold {
+  /**
+   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {RunInfo} run
+   */
+  constructor(nodes, run) {
+    const seat = new Seats(1, { onFree() {}, onLack() {} }).seat();
+    const claim = { seat, limited: false, blank: false, callerRunId: run.callerRunId, clock: new Clock() };
+    super(nodes, new Appends(nodes), { ...run, holder: "check", epoch: Math.max(run.epoch, 1) + 1, leaseMs: 0, takeoverMs: 0, askedAt: 0, claim });
+    this.test = { earlierMs, onlyReads: true };
+  }
+
+  async append() {
+    return { tail: this.tail, exact: true };
+  }
+
+  async appendWhole() {}
+
+  async appendLast() {}
+
+  async release() {}
+}

@@ -1,0 +1,157 @@
+import { readInput, readMessages } from "../cluster/history.js";
+import { runPath } from "../cluster/nodes.js";
+import { RunlogError, hasCode } from "../error.js";
+import { drop } from "../holding/leases.js";
+import { Seats } from "../holding/seats.js";
+import { pause, turn } from "../platform/pause.js";
+import { shared } from "../platform/signals.js";
+
+/**
+ * @typedef {import("../holding/claims.js").Claimed} Claimed
+ * @typedef {import("../holding/hold.js").Hold} Hold
+ * @typedef {(context: import("../../index.js").ServeContext) => any} Agent
+ * @typedef {import("../../index.js").ServeOptions & { concurrency: number, idleMs: number }} Options
+ */
+
+/** How long a claim waits for a run. It is short, so that a host soon leaves a node that hangs. */
+const waitMs = 5000;
+/** The least time between two claims that get nothing. */
+const emptyMs = 50;
+/** For this time a full host only waits for a free place. So short runs cost no claim that must be aborted. */
+const fullMs = 250;
+
+/** Serving is one call of `serve`: a loop of claims, and the runs that they have given. */
+export class Serving {
+  #log;
+  #claims;
+  #agent;
+  #options;
+  #seats;
+  #upkeep;
+  /** The runs in work, each with the end of that work. @type {Map<Hold, Promise<void>>} */
+  #runs = new Map();
+  /** Aborts when no more runs are wanted. */
+  #stop = new AbortController();
+  /** While the host is full, it aborts when that ends. @type {AbortController | undefined} */
+  #full;
+  #lastWork = performance.now();
+
+  /**
+   * @param {import("../client/client.js").Client} log
+   * @param {import("../holding/claims.js").Claims} claims
+   * @param {Agent} agent
+   * @param {Options} options
+   */
+  constructor(log, claims, agent, options) {
+    this.#log = log;
+    this.#claims = claims;
+    this.#agent = agent;
+    this.#options = options;
+    this.#upkeep = log._leases.upkeep();
+    this.#seats = new Seats(options.concurrency, { onFree: () => this.#full?.abort(), onLack: () => claims.hurry?.() });
+  }
+
+  /** run claims and answers runs. It settles when it claims no more, and all its runs have ended or were given up. */
+  async run() {
+    const signal = shared(this.#options.signal);
+    const abort = () => {
+      this.stop();
+      for (const hold of this.#runs.keys()) hold.stop(new RunlogError("released", "the caller gave the run up", { cause: signal?.reason }));
+    };
+    signal?.addEventListener("abort", abort, { once: true });
+    if (signal?.aborted) abort();
+    try {
+      await this.#claims.possible(this.#stop.signal);
+      this.#lastWork = performance.now();
+      while (!this.#stop.signal.aborted) await (this.#seats.free > 0 ? this.#claim() : this.#whileFull());
+    } finally {
+      await Promise.all(this.#runs.values());
+      await this.#claims.leave();
+      signal?.removeEventListener("abort", abort);
+    }
+  }
+
+  /** stop ends the claims. The runs go on. */
+  stop() {
+    this.#stop.abort();
+    this.#full?.abort();
+  }
+
+  /** abandon ends the last requests, because the time of a drain is over. */
+  abandon() {
+    this.#claims.abandon();
+    for (const hold of this.#runs.keys()) hold.abandon();
+  }
+
+  /** claim fills the free places. Only an answer of the cluster can show that there is no work, so it also ends an idle host. */
+  async #claim() {
+    const { idleMs } = this.#options;
+    const { signal } = this.#stop;
+    const began = performance.now();
+    const idleAt = this.#runs.size === 0 ? this.#lastWork + idleMs : Infinity;
+    const ms = Math.min(waitMs, Math.max(idleAt - began, 0), Math.max(idleMs, fullMs));
+    const max = Math.min(this.#seats.free, this.#claims.portion);
+    /** @type {Claimed[]} */
+    let runs = [];
+    this.#seats.reserve(max);
+    try {
+      runs = await this.#claims.next(max, Math.ceil(ms), signal);
+    } finally {
+      this.#seats.giveBack(max - runs.length);
+    }
+    await Promise.all(runs.map((run) => this.#begin(run)));
+    if (runs.length > 0) return turn(); // the agents begin before the next claim
+    if (performance.now() >= idleAt) return this.stop();
+    if (this.#seats.free > 0) await pause(Math.max(began + emptyMs - performance.now(), 0), signal);
+  }
+
+  /** whileFull tells the cluster that this host is alive, until a place is free. */
+  async #whileFull() {
+    const { signal } = (this.#full = new AbortController());
+    for (await pause(fullMs, signal); !signal.aborted; await pause(emptyMs, signal)) await this.#claims.next(0, waitMs, signal);
+    this.#full = undefined;
+  }
+
+  /**
+   * begin starts the work on a run, or gives back a run that has come too late.
+   * @param {Claimed} run
+   */
+  async #begin(run) {
+    const seat = this.#seats.seat();
+    const stayMs = this.#options.idleMs === Infinity ? run.stayMs : 0; // a run that stays would keep this host from ending
+    const hold = this.#log._leases.adopt({ ...run, stayMs }, seat, this.#upkeep);
+    if (this.#stop.signal.aborted) {
+      await hold.release().catch(() => {}); // the lease expires by itself
+      seat.leave();
+      return drop(hold);
+    }
+    this.#runs.set(hold, this.#answer(hold, run).catch((error) => console.error(`runlog: run ${run.runId} failed:`, error)).finally(() => {
+      this.#runs.delete(hold);
+      this.#lastWork = performance.now();
+      seat.leave();
+    }));
+  }
+
+  /**
+   * answer records the answer to a run, and reports its outcome.
+   * @param {Hold} hold
+   * @param {Claimed} run
+   */
+  async #answer(hold, run) {
+    const nodes = this.#log._nodes, agent = this.#agent, { tail } = hold;
+    const { onTakeover, onEnd, result } = this.#options;
+    const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
+    const { runId, threadId, done } = this.#log._start(hold, agent, { input, onTakeover, result }, async (steps) => {
+      const messages = await steps.completed(run.messages ?? (await readMessages(nodes, hold)));
+      const { metadata = {} } = run.metadata ? run : await nodes.json(runPath(run.runId, "?consistency=linearizable"), { signal: hold.signal, patienceMs: Infinity });
+      hold.signal.throwIfAborted();
+      return { takenOver: tail > 1, input, messages, metadata, agent: run.agent, callerRunId: this.#log._tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus };
+    });
+    const outcome = await done;
+    (async () => onEnd?.({ runId, threadId, ...outcome }))().catch((error) => console.error("runlog: onEnd failed:", error));
+    // The log may not have the text of this error, so nobody would see it.
+    if (!onEnd && outcome.error && (outcome.status === "released" || outcome.status === "failed")) {
+      console.error(`runlog: ${hasCode(outcome.error, "steps_diverged") && outcome.status === "released" ? `this host gives run ${runId} back` : `run ${runId} failed`}:`, outcome.error);
+    }
+  }
+}

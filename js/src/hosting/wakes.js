@@ -1,0 +1,120 @@
+import { jobsLevel } from "../cluster/level.js";
+import { RunlogError } from "../error.js";
+
+/** A signature is valid for this time. The clocks of a node and a host may differ by as much. */
+const toleranceMs = 300_000;
+/** A wake has less than a kilobyte. Anybody can send a request, so no more than this is read. */
+const maxBytes = 16_384;
+/** Requests with an unknown key make the client read the cluster's keys only once in this time. */
+const rereadMs = 1000;
+
+/** Refusal is the answer to a request that starts no work. The cluster logs its status, and sends the wake again. */
+export class Refusal extends Error {
+  /**
+   * @param {number} status
+   * @param {string} message
+   */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/** tooLate returns the answer of an invocation that has not learnt whether there is work. */
+export const tooLate = () => new Refusal(503, "the cluster has not answered within workMs");
+
+/**
+ * respond returns the answer to a webhook.
+ * @param {() => Promise<number>} work returns the number of runs that it has worked on
+ */
+export async function respond(work) {
+  try {
+    return Response.json({ runs: await work() });
+  } catch (error) {
+    const { status, message } = error instanceof Refusal ? error : { status: 503, message: `the host cannot work: ${error instanceof RunlogError ? error.code : "see its log"}` };
+    if (status !== 405) console.error("runlog: a wake is refused:", error instanceof Refusal ? message : error);
+    return Response.json({ error: message }, { status, headers: status === 405 ? { Allow: "POST" } : {} });
+  }
+}
+
+/** Wakes checks the webhooks with which the cluster starts a host. */
+export class Wakes {
+  #nodes;
+  #level;
+  /** The public keys of the cluster. @type {Array<{ kid: string, x: string }>} */
+  #keys = [];
+  #readAt = -Infinity;
+  /** The wakes that this process has taken, each with the time at which its signature expires. @type {Map<string, number>} */
+  #taken = new Map();
+
+  /**
+   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {import("../cluster/level.js").Level} level
+   */
+  constructor(nodes, level) {
+    this.#nodes = nodes;
+    this.#level = level;
+  }
+
+  /**
+   * take resolves if a request is a new wake of the cluster for these runs.
+   * @param {Request} request
+   * @param {{ agent?: string, prefix: string }} served
+   * @param {AbortSignal} signal
+   */
+  async take(request, served, signal) {
+    if (request.method !== "POST") throw new Refusal(405, "a wake is a POST request");
+    const { t = "", kid, ed25519 } = Object.fromEntries((request.headers.get("Webhook-Signature") ?? "").split(",").map((part) => part.trim().split("=")));
+    if (!/^\d{1,12}$/.test(t) || !kid || !/^[\w-]{86}$/.test(ed25519)) throw new Refusal(401, "the request has no valid header Webhook-Signature");
+    if (Math.abs(Date.now() - t * 1000) > toleranceMs) throw new Refusal(401, "the signature is more than five minutes from the time of this host");
+    const body = await textOf(request), signed = `${t}.${body}`;
+    const key = await crypto.subtle.importKey("raw", bytesOf(await this.#keyOf(kid, signal)), "Ed25519", false, ["verify"]);
+    if (!(await crypto.subtle.verify("Ed25519", key, bytesOf(ed25519), new TextEncoder().encode(signed)))) {
+      throw new Refusal(401, "the signature does not fit the body. Give the handler the body as it has arrived");
+    }
+    checkRuns(JSON.parse(body).ready, served);
+    await this.#level.need(jobsLevel, "handler", signal); // an older leader ends the request after 10 s
+    for (const [other, until] of this.#taken) if (until < Date.now()) this.#taken.delete(other);
+    if (this.#taken.has(signed)) throw new Refusal(409, "this process has taken the same request before");
+    this.#taken.set(signed, t * 1000 + toleranceMs);
+  }
+
+  /**
+   * @param {string} kid
+   * @param {AbortSignal} signal
+   */
+  async #keyOf(kid, signal) {
+    const find = () => this.#keys.find((key) => key.kid === kid)?.x;
+    if (!find() && performance.now() > this.#readAt + rereadMs) {
+      ({ keys: this.#keys } = await this.#nodes.json("/v1/stream/__ds/jwks.json", { signal, attemptMs: 3000, patienceMs: 10_000 }));
+      this.#readAt = performance.now();
+    }
+    return find() ?? Promise.reject(new Refusal(401, "the signature is not from the cluster of this client"));
+  }
+}
+
+/**
+ * checkRuns refuses the wake of a subscription whose runs the handler would never get.
+ * @param {{ agent?: string, prefix?: string } | undefined} ready
+ * @param {{ agent?: string, prefix: string }} served
+ */
+function checkRuns(ready, { agent, prefix }) {
+  if (!ready) throw new Refusal(400, "the subscription watches streams. Give it the member `ready`");
+  const wanted = ready.prefix ?? "";
+  if (ready.agent === agent && (wanted.startsWith(prefix) || prefix.startsWith(wanted))) return;
+  throw new Refusal(400, `the subscription is for ${JSON.stringify(ready)}, but the handler serves ${JSON.stringify({ agent, prefix })}`);
+}
+
+/** @param {Request} request */
+async function textOf(request) {
+  if (request.bodyUsed) throw new Refusal(400, "the body was read before. Give the handler the request as it has arrived, or a clone");
+  const reader = request.body?.getReader(), decoder = new TextDecoder();
+  let text = "";
+  for (let part; reader && !(part = await reader.read()).done; ) {
+    if ((text += decoder.decode(part.value, { stream: true })).length > maxBytes) throw new Refusal(413, "the request is too large for a wake");
+  }
+  return text + decoder.decode();
+}
+
+/** @param {string} base64url */
+const bytesOf = (base64url) => Uint8Array.from(atob(base64url.replaceAll("-", "+").replaceAll("_", "/")), (char) => char.charCodeAt(0));

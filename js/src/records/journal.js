@@ -1,0 +1,190 @@
+import { isTransient, runPath, threadPath } from "../cluster/nodes.js";
+import { hasCode } from "../error.js";
+import { withdrawal } from "../events.js";
+import { pause } from "../platform/pause.js";
+import { Earlier } from "./earlier.js";
+import { sums } from "./ending.js";
+import { Past, takeEvents } from "./past.js";
+import { retriedRecords } from "./retried.js";
+
+/** Whether a node refuses step records because it, or another member, has an older version. @param {unknown} error */
+const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found");
+
+/** rowOf converts a record from an older node. @param {{ offset: number, epoch: number, time: number, event: any }} envelope */
+const rowOf = ({ offset, epoch, time, event }) => [offset, epoch, time, event.event];
+
+/** Journal reads what the earlier hosts of a run have left in the log. */
+export class Journal {
+  #nodes;
+  #hold;
+  /** The records that refer to events before them, by the offsets of these. @type {Map<number, import("./past.js").Finished>} */
+  #referring = new Map();
+  /** The epoch in which a step last finished, plus the releases since then. */
+  #excused = 1;
+  /** Whether the records were read, with all that a host needs to know about earlier runs. */
+  #complete = false;
+  #knowsInput;
+  /** The ids of the calls that have their result in a run that this one retries. @type {Set<string>} */
+  #retriedResults = new Set();
+  /** How many serverless invocations have cut the run off since its last finished step. */
+  cutOffs = 0;
+  /** Whether the cluster has step records. */
+  known = false;
+  /** Whether the run has a step record. */
+  hasRecords = false;
+  /** When the first records came, as `performance.now` gives it. The time before says nothing about the size of the run. */
+  answeredAt = 0;
+  past = new Past();
+  earlier = new Earlier([]);
+  /** The ids of the calls that this run has made, or a run that it retries. @type {Set<string>} */
+  calls = new Set();
+  /** The TOOL_CALL_RESULTs of this run for calls of earlier runs, by the ids of these. @type {Map<string, Record<string, any>>} */
+  results = new Map();
+  /** The tokens of all attempts of this run, on all its hosts. @type {import("./ending.js").Usage[]} */
+  usage = [];
+  /** The digests of the instructions that this run has stored. @type {Set<string>} */
+  told = new Set();
+
+  /**
+   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {import("../holding/hold.js").Hold} hold
+   * @param {boolean} answers as far as the caller knows the input of the run
+   * @param {boolean} [again] this host has stored records since it got the run
+   */
+  constructor(nodes, hold, answers, again) {
+    this.#nodes = nodes;
+    this.#hold = hold;
+    /** Whether the run answers a question. */
+    this.answers = answers;
+    this.#knowsInput = hold.served || !hold.takenOver;
+    if (!again && hold.claim?.blank) this.known = this.#complete = true;
+  }
+
+  /** Whether the run answers a question, or has an input that this host does not know. */
+  get mayAnswer() {
+    return this.answers || !this.#knowsInput;
+  }
+
+  /** The number of takeovers in a row without a finished step. */
+  get takeovers() {
+    return this.#hold.epoch - this.#excused;
+  }
+
+  /** @param {import("./ending.js").Usage[] | undefined} usage */
+  addUsage(usage) {
+    if (Array.isArray(usage)) this.usage = sums([...this.usage, ...usage]);
+  }
+
+  /** peek reads the records, unless the cluster is too old to have any. */
+  async peek() {
+    try {
+      if (!this.#complete) await this.#readRecords((failure) => isTransient(failure) && !needsUpgrade(failure));
+    } catch (error) {
+      if (!needsUpgrade(error)) throw error;
+    }
+  }
+
+  /**
+   * read waits until the cluster has step records, and reads all that a host needs. It returns the events with which a host
+   * begins. They withdraw what earlier hosts have left open, and show what the tools of earlier runs have done.
+   */
+  async read() {
+    for (let tries = 1; !this.#complete; tries++) {
+      await this.#readRecords((failure) => isTransient(failure) || needsUpgrade(failure));
+      this.#complete ||= await this.#isFirstAnswer();
+      if (this.#complete) break;
+      this.#nodes.next(); // that node has an older version, and does not know the steps of earlier runs
+      await pause(Math.min(50 * tries, 2000), this.#hold.signal);
+    }
+    const withdrawals = this.#hold.tail > 1 || this.earlier.finishedTools.length > 0 ? await this.#readEvents() : [];
+    const isOwed = (/** @type {Record<string, any>} */ { toolCallId }) => !this.results.has(toolCallId) && !this.#retriedResults.has(toolCallId);
+    return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(isOwed)];
+  }
+
+  /** readAgain returns the past with all that this host has stored since it began. */
+  async readAgain() {
+    const journal = new Journal(this.#nodes, this.#hold, false, true);
+    await journal.read();
+    return journal.past;
+  }
+
+  /** isFirstAnswer reports whether the run directly follows the run whose questions it answers. */
+  async #isFirstAnswer() {
+    const { runId, threadId, signal } = this.#hold;
+    /** @type {import("../cluster/history.js").Thread} */
+    const { runs, interrupts } = await this.#nodes.json(threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"), { signal, patienceMs: Infinity });
+    return runs[0]?.runId === runId && interrupts.every((asked) => asked.byRunId !== runId || asked.runId === runs[1]?.runId);
+  }
+
+  /** @param {(failure: import("../error.js").RunlogError) => boolean} repeat */
+  async #readRecords(repeat) {
+    const { runId, signal, tail, test } = this.#hold;
+    const joined = !test?.onlyReads; // `tail` can lie between a begin and its outcome
+    const pages = [];
+    do {
+      const path = runPath(runId, `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true&retried=true"}&limit=10000&rows=true&joined=${joined}&consistency=linearizable`);
+      pages.push(/** @type {any} */ (await this.#nodes.json(path, { signal, repeat, patienceMs: Infinity })));
+      if (pages.length === 1) this.answeredAt = performance.now();
+    } while (pages.at(-1).next < pages.at(-1).tail);
+    if (this.#complete) return; // another read was faster
+    const [{ earlier, ...first }] = pages;
+    if (!this.known) {
+      this.#takeRetried(first);
+      for (const { records } of pages) for (const row of records) this.#take(Array.isArray(row) ? row : rowOf(row));
+    }
+    this.earlier = new Earlier(earlier ?? []);
+    this.known = true;
+    this.#complete = tail > 0 && (earlier !== undefined || !this.answers); // the node finds the answers in RUN_STARTED
+  }
+
+  /**
+   * takeRetried takes what the failed runs before a retry have done.
+   * @param {{ retried?: import("./retried.js").Retried[], retriedCalls?: string[], retriedResults?: string[] }} page
+   */
+  #takeRetried({ retried, retriedCalls, retriedResults }) {
+    for (const stored of retriedRecords(retried ?? [])) if (this.past.add(stored)) this.hasRecords = true;
+    for (const id of retriedCalls ?? []) this.calls.add(id);
+    this.#retriedResults = new Set(retriedResults);
+  }
+
+  /** @param {any[]} row */
+  #take(row) {
+    const offset = row[0], epoch = row[1], record = row[3] ?? {}, joined = row.length > 4, time = joined ? row[2] - row[4] : row[2];
+    if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return; // the run's host goes on, and the events are read up to `tail`
+    this.addUsage(record.usage);
+    if (record.told && typeof record.instructions === "string") this.told.add(record.digest);
+    if (record.cutOff === true) this.cutOffs++;
+    if (record.released === true) this.#excused++;
+    else if (!this.past.add({ record, epoch, time, joined })) return;
+    this.hasRecords = true;
+    if (typeof record.step !== "string") return;
+    for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--) this.#referring.set(offset - back, record);
+    if (record.interrupted) return;
+    this.#excused = epoch;
+    this.cutOffs = 0;
+  }
+
+  async #readEvents() {
+    const { runId, signal, tail } = this.#hold;
+    /** @type {Map<string, ReturnType<typeof withdrawal>>} */
+    const open = new Map();
+    for (let from = 0; from < tail; ) {
+      const { events, next } = await this.#nodes.json(runPath(runId, `/events?from=${from}&limit=10000&records=false&minOffset=${tail}`), { signal, patienceMs: Infinity });
+      from = next ?? (events.at(-1)?.offset ?? from - 1) + 1; // an older node leaves nothing out
+      for (const { offset, event } of events) {
+        const record = this.#referring.get(offset);
+        if (record) takeEvents(record, [event]);
+        if (event.type === "RUN_STARTED") [this.answers, this.#knowsInput] = [event.input?.resume?.length > 0, true];
+        if (event.type === "TOOL_CALL_START") this.calls.add(event.toolCallId);
+        if (event.type === "TOOL_CALL_RESULT" && !this.calls.has(event.toolCallId)) this.results.set(event.toolCallId, event);
+        const [, message, edge] = /^(?:(TEXT|REASONING)_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event.type) ?? [];
+        if (!edge) continue;
+        const kind = /** @type {import("../events.js").Kind | undefined} */ (message) ?? "CALL";
+        const id = message ? event.messageId : event.toolCallId;
+        if (edge === "START") open.set(`${kind} ${id}`, withdrawal(kind, id));
+        else open.delete(`${kind} ${id}`);
+      }
+    }
+    return [...open.values()];
+  }
+}

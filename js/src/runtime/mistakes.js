@@ -1,0 +1,65 @@
+// Mistakes of an agent that do harm only after a crash. A refusal would break programs that work, so the host warns of them.
+import { runPath } from "../cluster/nodes.js";
+import { warnOnce } from "../warnings.js";
+
+/** @type {((callback: () => void) => void) | undefined} */
+const nextTick = /** @type {any} */ (globalThis).process?.versions?.node && /** @type {any} */ (globalThis).process.nextTick;
+
+/**
+ * SharedNames notices steps that share a name, although a new host may call them in another order. That host repeats the order of the
+ * results, and so of all calls that follow directly from a result. It cannot repeat when a timer or a request outside steps ends.
+ */
+export class SharedNames {
+  /** The reactions to promises that are running now, and whether a result has started them. @type {{ isOrdered: boolean } | undefined} */
+  #burst;
+  /** The newest open step with each name. @type {Map<string, { burst: object }>} */
+  #open = new Map();
+
+  /**
+   * watch takes the call of a step. It must react to the outcome before the agent does.
+   * @param {import("../steps/performer.js").Task} task
+   * @param {Promise<unknown>} outcome
+   */
+  watch({ name: numbered, streams }, outcome) {
+    if (!nextTick) return;
+    const name = numbered.slice(0, numbered.lastIndexOf("#")), call = { burst: this.#enter() }, other = this.#open.get(name);
+    if (other && other.burst !== call.burst && !call.burst.isOrdered && !streams) {
+      warnOnce(`branches without a fixed order share the step name ${name}, so they can get each other's results on a new host. Use different names, or put their timers and requests into steps.`, "a shared name");
+    }
+    this.#open.set(name, call);
+    const ended = () => {
+      this.#enter().isOrdered = true;
+      if (this.#open.get(name) === call) this.#open.delete(name);
+    };
+    outcome.then(ended, ended);
+  }
+
+  /** gotResult takes a stored result. Its step needs no watching, because the host that ran it has done that. */
+  gotResult() {
+    if (this.#open.size > 0) this.#enter().isOrdered = true;
+  }
+
+  /** enter returns the present burst. A tick that a reaction asks for comes after all other reactions. */
+  #enter() {
+    if (!this.#burst) queueMicrotask(() => nextTick?.(() => (this.#burst = undefined)));
+    return (this.#burst ??= { isOrdered: false });
+  }
+}
+
+/**
+ * checkQuestions warns if a question names a call that the conversation lacks. It reads that only for a call that the run has not made.
+ * @param {import("../cluster/nodes.js").Nodes} nodes
+ * @param {import("../holding/hold.js").Hold} hold
+ * @param {import("../records/ending.js").Note[]} notes
+ * @param {Set<string>} made
+ */
+export async function checkQuestions(nodes, hold, notes, made) {
+  const doubtful = notes.flatMap(({ interrupt }) => (interrupt?.toolCallId && !made.has(String(interrupt.toolCallId)) ? [interrupt] : []));
+  if (doubtful.length === 0) return;
+  const path = runPath(hold.runId, "/transcript?scope=branch&consistency=linearizable");
+  /** @type {{ messages: Array<{ toolCalls?: Array<{ id: string }> }> } | undefined} */
+  const branch = await nodes.json(path, { signal: hold.signal, patienceMs: 0 }).catch(() => undefined); // a warning is not worth a failure
+  const question = branch && doubtful.find(({ toolCallId }) => !branch.messages.some(({ toolCalls }) => toolCalls?.some(({ id }) => id === toolCallId)));
+  if (!question) return;
+  warnOnce(`the question ${question.id} names the tool call ${question.toolCallId}, which was not made. The tool can have its effect twice if the question opens again. Call step.toolCall before you ask.`, "an unknown call");
+}

@@ -1,0 +1,263 @@
+// Whether anybody still waits for an inbox without a signal. JavaScript does not tell the losers of a race, so the promises of steps
+// note who waits for them. This is partly a guess. It stays for the programs that rely on it: do not extend it.
+
+/**
+ * @typedef {import("../steps/performer.js").Task} Task
+ * @typedef {Object} Consumer one `then` or `await` of the promise of an inbox, or of one that stems from it
+ * @property {Link} [next] what waits for the promise that `then` has returned
+ * @property {Function[]} [settlers] the functions with which the runtime settles another promise, such as that of a race
+ * @property {string} [combinator] the method of Promise that waits
+ * @property {boolean} [listens] it is a function of the agent
+ * @property {boolean} [onlyCatches] it has no function for the value
+ * @typedef {{ audience: Audience, consumers: Consumer[], promise: Promise<unknown> }} Link
+ */
+
+/** An agent that has called no step for this time is taken to wait for its inbox. The host releases no run before that. */
+const idleMs = 250;
+
+const { then: plainThen } = Promise.prototype;
+/** The settlers that a step has called. All entries of a race get the same ones. @type {WeakSet<Function>} */
+const spent = new WeakSet();
+/** @type {WeakMap<object, Link>} */
+const links = new WeakMap();
+/** The steps that were entries of a race while an inbox was open. @type {WeakSet<Task>} */
+const raced = new WeakSet();
+/** Whether this module reads the `constructor` of a promise. Otherwise that means that somebody awaits it. */
+let isOwnRead = false;
+
+/** Races watches the steps of one scope for its open inboxes. */
+export class Races {
+  /** The number of steps that have ended. The steps that are called between two ends are called together. */
+  round = 0;
+  /** @type {Set<Audience>} */
+  #audiences = new Set();
+
+  get hasInbox() {
+    return this.#audiences.size > 0;
+  }
+
+  /**
+   * watch follows a step from its call on. It returns the function that says its end, before the agent learns of that.
+   * @param {Task} task
+   * @param {Promise<unknown>} promise what the agent gets
+   */
+  watch(task, promise) {
+    const { round } = this;
+    for (const audience of this.#audiences) audience.called(task);
+    const own = task.awaited?.inbox && !task.awaited.signal ? (task.audience = new Audience(this, promise)) : undefined;
+    if (own) this.#audiences.add(own);
+    else followed(promise, task);
+    return () => {
+      const isAborted = task.awaited?.signal?.aborted; // such an inbox has won no race, and the agent has gone on before its end
+      if (!isAborted) this.round++;
+      if (own) this.#audiences.delete(own.close());
+      for (const audience of this.#audiences) audience.ended(task, isAborted ? undefined : round);
+    };
+  }
+}
+
+/**
+ * Audience is all that waits for one inbox. For promises of steps, and those from their `then`, it knows who has won.
+ * It cannot see who waits for an async function. There it guesses, from what the agent does after a sibling has ended.
+ */
+export class Audience {
+  #races;
+  #root;
+  /** The round in which somebody has last begun to wait. */
+  #round;
+  /**
+   * Set when a wait of that round has ended first. `waits`: that wait and the later ones. `later`: the steps since then that have not ended.
+   * @type {{ waits: Set<string>, later: Set<Task>, loops?: boolean, replaced?: boolean, idle?: boolean } | undefined}
+   */
+  #guess;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  /** Whether a race has made the inbox its winner, before the messages are stored. */
+  hasWon = false;
+  /** Whether `wants` may give another answer than the last time. */
+  hasChanged = false;
+  onChange = () => {};
+
+  /**
+   * @param {Races} races
+   * @param {Promise<unknown>} promise
+   */
+  constructor(races, promise) {
+    this.#races = races;
+    this.#round = races.round;
+    this.#root = linked(promise, this);
+  }
+
+  /** wants reports whether the agent would hear the messages. If so, the inbox must be the next step that ends. */
+  wants() {
+    this.hasChanged = false;
+    return this.hasWon || this.#isHeard(this.#root);
+  }
+
+  /** joined says that somebody begins to wait. */
+  joined() {
+    clearTimeout(this.#timer);
+    this.#round = this.#races.round;
+    this.#guess = undefined;
+    this.#change();
+  }
+
+  /**
+   * called notes another step. If it is a wait that comes again, and no new inbox, the agent is in a loop beside a listener.
+   * @param {Task} task
+   */
+  called(task) {
+    const guess = this.#guess;
+    if (!guess) return;
+    clearTimeout(this.#timer);
+    guess.idle = false;
+    guess.later.add(task);
+    guess.replaced ||= task.awaited?.inbox;
+    if (guess.loops) return;
+    if (!guess.waits.has(stemOf(task))) return void (isRival(task) && guess.waits.add(stemOf(task)));
+    guess.loops = true;
+    this.#change();
+  }
+
+  /**
+   * @param {Task} task
+   * @param {number} [round] of its call
+   */
+  ended(task, round) {
+    if (round === this.#round && isRival(task)) this.#guess ??= { waits: new Set([stemOf(task)]), later: new Set() };
+    const guess = this.#guess;
+    guess?.later.delete(task);
+    if (guess?.later.size !== 0 || guess.idle) return;
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      guess.idle = true;
+      this.#change();
+    }, idleMs);
+  }
+
+  close() {
+    clearTimeout(this.#timer);
+    return this;
+  }
+
+  #change() {
+    this.hasChanged = true;
+    this.onChange();
+  }
+
+  /**
+   * A promise that nobody waits for yet is heard later.
+   * @param {Link} link
+   * @returns {boolean}
+   */
+  #isHeard(link) {
+    const waiting = link.consumers.filter(({ onlyCatches, next }) => !onlyCatches || next?.consumers.length);
+    return waiting.length === 0 || waiting.some((consumer) => this.#hears(consumer, link));
+  }
+
+  /**
+   * @param {Consumer} consumer
+   * @param {Link} link
+   */
+  #hears(consumer, link) {
+    const { next, settlers = [], combinator, listens } = consumer;
+    if (next?.consumers.length) return this.#isHeard(next);
+    if (isSpent(consumer)) return false;
+    if (listens || combinator === "all" || combinator === "allSettled") return true;
+    if (combinator && link === this.#root) return (this.hasWon = wins(settlers[0], link.promise));
+    const guess = this.#guess;
+    return !guess || Boolean(guess.idle || (guess.loops && !guess.replaced));
+  }
+}
+
+/**
+ * wins gives a race the outcome of a promise, and reports whether the race was still open. Only then it reads `then`.
+ * @param {Function} resolve of the race
+ * @param {Promise<unknown>} promise
+ */
+function wins(resolve, promise) {
+  let isOpen = false;
+  resolve({
+    get then() {
+      isOpen = true;
+      return plainThen.bind(promise);
+    },
+  });
+  return isOpen;
+}
+
+/**
+ * followed gives a promise the `then` of this module.
+ * @template T
+ * @param {Promise<T>} promise
+ * @param {Task} [origin] the step from which it stems
+ */
+function followed(promise, origin) {
+  promise.then = /** @type {any} */ (then.bind(promise, origin)); // a bound function adds no line to the stack
+  return promise;
+}
+
+/**
+ * linked notes all that waits for a promise. `await` calls no `then`, but it reads the constructor.
+ * @param {Promise<unknown>} promise
+ * @param {Audience} audience
+ */
+function linked(promise, audience) {
+  /** @type {Link} */
+  const link = { audience, consumers: [], promise };
+  links.set(promise, link);
+  const get = () => (isOwnRead || join(link, {}), Promise);
+  Object.defineProperty(followed(promise), "constructor", { get, configurable: true });
+  return link;
+}
+
+/**
+ * @param {Link} link
+ * @param {Consumer} consumer
+ */
+function join(link, consumer) {
+  link.consumers = [...link.consumers.filter((other) => !isSpent(other)), consumer];
+  link.audience.joined();
+}
+
+/**
+ * @this {Promise<unknown>}
+ * @param {Task | undefined} origin
+ * @param {any} onValue
+ * @param {any} onError
+ */
+function then(origin, onValue, onError) {
+  const link = links.get(this);
+  const settlers = isSettler(onValue) && isSettler(onError) ? [onValue, onError] : undefined;
+  isOwnRead = true;
+  if (settlers) plainThen.call(this, () => spent.add(onValue), () => spent.add(onError));
+  const next = plainThen.call(this, onValue, onError);
+  isOwnRead = false;
+  const combinator = settlers && (link || origin?.scope.races.hasInbox) ? combinatorIn(new Error()) : undefined;
+  if (origin && (combinator === "race" || combinator === "any")) raced.add(origin);
+  if (!link) return followed(next, origin);
+  if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop(); // the runtime has just read the constructor
+  join(link, { next: linked(next, link.audience), settlers, combinator, listens: !settlers, onlyCatches: typeof onValue !== "function" });
+  return next;
+}
+
+/**
+ * combinatorIn returns the method of Promise that has called `then`, if the stack of the runtime shows it.
+ * @param {Error} error made in `then`
+ */
+function combinatorIn({ stack = "" }) {
+  const [, caller = ""] = String(stack).replace(/^Error.*\n/, "").split("\n");
+  return /^\s*(?:at )?(?:Function\.|Promise\.)?(race|any|allSettled|all)(?: \(|@)/.exec(caller)?.[1];
+}
+
+/** isSettler reports whether the runtime has made a function, to settle a promise. @param {unknown} fn */
+const isSettler = (fn) => typeof fn === "function" && fn.name === "" && Function.prototype.toString.call(fn).includes("[native code]");
+
+/** @param {Consumer} consumer */
+const isSpent = ({ settlers }) => settlers?.some((settler) => spent.has(settler)) ?? false;
+
+/** isRival reports whether a step was in a race, or is a wait that agents race against an inbox. @param {Task} task */
+const isRival = (task) => raced.has(task) || (task.awaited?.call ? !task.awaited.call.defer : task.awaited?.until !== undefined);
+
+/** stemOf returns what the names of a step in a loop have in common. @param {Task} task */
+const stemOf = ({ name }) => name.replace(/\d+/g, "");
