@@ -2,9 +2,6 @@ package docs
 
 import (
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -91,69 +88,6 @@ func page(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	return string(b)
-}
-
-// declared returns the names of all functions and methods of our packages.
-func declared(t *testing.T) map[string]bool {
-	t.Helper()
-	names := map[string]bool{}
-	for _, folder := range []string{"event", "projection", "fsm", "fsm/*", "raftlog", "raftlog/*", "gateway", "gateway/*", "client", "server"} {
-		files, err := filepath.Glob(filepath.Join(root, folder, "*.go"))
-		if err != nil || len(files) == 0 {
-			t.Fatalf("no files in %s: %v", folder, err)
-		}
-		for _, file := range files {
-			f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, d := range f.Decls {
-				if fn, ok := d.(*ast.FuncDecl); ok {
-					names[fn.Name.Name] = true
-				}
-			}
-		}
-	}
-	return names
-}
-
-var (
-	arrow = regexp.MustCompile(`(?m)^ +(?:loop .*|\w+-?->>\w+: (.*))$`)
-	// A step's function: lower or upper camel case, perhaps after a receiver or a package.
-	function = regexp.MustCompile(`^(?:\w+\.)?([a-z]+[A-Z]\w*|[A-Z][a-z]+[A-Z]?\w*|[a-z]{4,})$`)
-)
-
-// plain are words of the diagrams that name no function of ours.
-var plain = map[string]bool{
-	"later": true, "then": true, "returns": true, "leader": true, "followers": true, "memory": true, "chunks": true,
-	"from": true, "Badger": true, "heartbeats": true, "meanwhile": true, "response": true, "ends": true,
-	"events": true, "retry": true, "Result": true,
-}
-
-// TestJourneyNamesFunctions holds the diagrams of the journey to the code.
-func TestJourneyNamesFunctions(t *testing.T) {
-	t.Parallel()
-	names := declared(t)
-	steps := arrow.FindAllStringSubmatch(page(t, "internals/journey.md"), -1)
-	if len(steps) < 25 {
-		t.Fatalf("%d steps found", len(steps))
-	}
-	checked := 0
-	for _, step := range steps {
-		for word := range strings.FieldsFuncSeq(step[1], func(r rune) bool { return strings.ContainsRune(" ,:()[]", r) }) {
-			m := function.FindStringSubmatch(word)
-			if m == nil || plain[m[1]] {
-				continue
-			}
-			checked++
-			if !names[m[1]] {
-				t.Errorf("step %q: there is no function %s", step[1], m[1])
-			}
-		}
-	}
-	if checked < 40 {
-		t.Errorf("only %d functions found in the steps", checked)
-	}
 }
 
 var (

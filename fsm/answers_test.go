@@ -70,7 +70,7 @@ func (m *machine) answers() map[string]string {
 		about("subscription", id)(m.Subscription(ctx, id))
 	}
 	about("threads")(m.Threads(ctx, "", 0, ""))
-	about("changes")(m.Changes(ctx, m.meta().Changes.First, 1000))
+	about("changes")(m.Changes(ctx, m.state.Meta().Changes.First, 1000))
 	leases, unreadable := m.Leases()
 	about("leases")(slices.DeleteFunc(leases, func(v event.LeaseView) bool { return v.Agents != nil }), len(unreadable))
 	about("runs of a holder")(m.HolderRuns("h"))

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/rules"
 )
 
 var _ raft.BatchingFSM = (*Machine)(nil)
@@ -29,7 +30,7 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 
 // Apply applies one command entry; see [Machine.ApplyBatch].
 func (m *Machine) Apply(l *raft.Log) any {
-	if l.Index <= m.applied.get() {
+	if l.Index <= m.applied.Get() {
 		return nil
 	}
 	entry, err := event.DecodeEntry(l.Data)
@@ -37,30 +38,29 @@ func (m *Machine) Apply(l *raft.Log) any {
 		panic(fmt.Sprintf("fsm: entry at index %d, term %d: %v", l.Index, l.Term, err))
 	}
 	start := m.metrics.applyStart()
-	m.mu.Lock()
+	m.state.Mu.Lock()
 	m.waitForRoom()
-	tx := begin(m.state, l.Index, m.onLease != nil)
-	m.applying = true
-	results := applyEntry(tx, l, entry)
-	m.applying = false
-	m.appliedAt = time.Now() // only for views: see clocksNow
-	cut := m.active.WantsCut()
+	var out rules.Outcome
+	m.state.Change(func() {
+		out = rules.Apply(m.state, rules.Entry{Index: l.Index, Term: l.Term, Entry: entry}, m.onLease != nil)
+	})
+	cut := m.state.Active.WantsCut()
 	// The lessor learns of a change before a reader can see it. Otherwise a claim could miss a run that was shown as ready.
-	m.applied.set(l.Index)
-	if len(tx.leaseViews) > 0 && m.onLease != nil {
-		m.onLease(l.Term, tx.leaseViews)
+	m.applied.Set(l.Index)
+	if len(out.Leases) > 0 && m.onLease != nil {
+		m.onLease(l.Term, out.Leases)
 	}
-	m.mu.Unlock()
+	m.state.Mu.Unlock()
 
-	m.watches.wake(tx.touched, tx.touchedThreads, tx.announced)
-	if len(tx.leaseViews) > 0 && m.afterLease != nil {
-		m.afterLease(l.Term, tx.leaseViews)
+	m.watches.Wake(out.Wake)
+	if len(out.Leases) > 0 && m.afterLease != nil {
+		m.afterLease(l.Term, out.Leases)
 	}
 	if cut {
 		m.flusher.hurry()
 	}
-	m.metrics.applied(start, len(results))
-	return results
+	m.metrics.applied(start, len(out.Results))
+	return out.Results
 }
 
 // leaveTime is the time that the owner of a failed machine needs to leave the cluster.
@@ -69,33 +69,33 @@ const leaveTime = 3 * time.Second
 // waitForRoom blocks Apply while the active overlay is full and the frozen one is not yet flushed. This limits the
 // changes that are only in memory.
 func (m *Machine) waitForRoom() {
-	for m.stopped == nil && m.active.Full() {
-		if m.frozen == nil {
-			m.cut()
+	for m.state.Stopped == nil && m.state.Active.Full() {
+		if m.state.Frozen == nil {
+			m.state.Cut()
 			m.flusher.hurry()
 			return
 		}
 		m.metrics.stalls.Inc()
-		m.changed.Wait()
+		m.state.Changed.Wait()
 	}
-	if m.stopped != nil {
+	if m.state.Stopped != nil {
 		// The owner knows about the failure. It leaves the cluster, closes the clients' connections and then ends the
 		// process. If Apply panicked before that, peers and clients would keep waiting: while the disk hangs, the
 		// kernel keeps the sockets of a dead process open.
-		m.mu.Unlock()
+		m.state.Mu.Unlock()
 		time.Sleep(min(m.cfg.FlushTimeout, leaveTime))
-		m.mu.Lock()
-		panic(fmt.Errorf("fsm: stopped: %w", m.stopped))
+		m.state.Mu.Lock()
+		panic(fmt.Errorf("fsm: stopped: %w", m.state.Stopped))
 	}
 }
 
 // advance records an entry that contains no command.
 func (m *Machine) advance(l *raft.Log) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if l.Index <= m.active.Meta.Index {
+	m.state.Mu.Lock()
+	defer m.state.Mu.Unlock()
+	if l.Index <= m.state.Active.Meta.Index {
 		return
 	}
-	m.active.Meta.Index, m.active.Meta.Term = l.Index, l.Term
-	m.applied.set(l.Index)
+	m.state.Active.Meta.Index, m.state.Active.Meta.Term = l.Index, l.Term
+	m.applied.Set(l.Index)
 }

@@ -114,7 +114,7 @@ func TestReadersAreWoken(t *testing.T) {
 			}
 			lock, _ := l.Lock(workload.Lock)
 			look("the epoch", workload.Lock, l.WatchLock(workload.Lock), lock.Epoch)
-			look("the end", "the changes", l.WatchChanges(), l.meta().Changes.Tail)
+			look("the end", "the changes", l.WatchChanges(), l.state.Meta().Changes.Tail)
 		}
 	})
 }
@@ -131,7 +131,7 @@ func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
 					awaited[w.Run] = append(awaited[w.Run], w.Calls...)
 				}
 			}
-			for _, o := range l.openRuns.Order {
+			for _, o := range l.state.OpenRuns.Order {
 				if o.Gone {
 					continue
 				}
@@ -143,7 +143,7 @@ func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
 					child, _ := l.RunHead(ctx, id)
 					return !ended || child.DeferOn != 0 || deferred[call.Thread(r.ThreadID)]
 				}
-				switch thread := l.openRuns.InThread(r.ThreadID); {
+				switch thread := l.state.OpenRuns.InThread(r.ThreadID); {
 				case o.Queued() && thread[0] == o:
 					t.Fatalf("%s waits for its turn, and no older run is open", r.RunID)
 				case await.Retry && len(thread) == 1:

@@ -279,8 +279,8 @@ func TestEndedAndDeletedInOneCut(t *testing.T) {
 	m.close(t)
 	m = open(t, dir)
 	defer m.close(t)
-	if got := m.sums(t); got != want || len(m.openRuns.BySID) != 0 {
-		t.Fatalf("got %x, want %x; %d open", got, want, len(m.openRuns.BySID))
+	if got := m.sums(t); got != want || len(m.state.OpenRuns.BySID) != 0 {
+		t.Fatalf("got %x, want %x; %d open", got, want, len(m.state.OpenRuns.BySID))
 	}
 }
 

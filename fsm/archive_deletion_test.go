@@ -38,19 +38,19 @@ func TestPausedReadDuringALargeDeletion(t *testing.T) {
 	m, _ := archiving(t)
 	m.addTurn(t, "r", "text")
 	m.archiveAll(t)
-	s := must(m.state.read("r"))
-	defer s.release()
-	s.pause()
+	s := must(m.state.ReadRun("r"))
+	defer s.Release()
+	s.Pause()
 	read := make(chan error, 1)
-	err := m.store.InParts(func() error {
-		err := m.store.Put(stored.LogKey(stored.KeyPointer, s.SID), nil)
-		go func() { _, err := s.record(t.Context(), 0); read <- err }()
+	err := m.state.Store.InParts(func() error {
+		err := m.state.Store.Put(stored.LogKey(stored.KeyPointer, s.SID), nil)
+		go func() { _, err := s.Record(t.Context(), 0); read <- err }()
 		select {
 		case early := <-read:
 			read <- early
 		case <-time.After(50 * time.Millisecond): // the read waits, or it is late. Both give the same result
 		}
-		return errors.Join(err, m.store.Remove([][]byte{stored.LogKey(stored.KeyHead, s.SID)}))
+		return errors.Join(err, m.state.Store.Remove([][]byte{stored.LogKey(stored.KeyHead, s.SID)}))
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -153,7 +153,7 @@ func (l *archiveLaw) compare(t *rapid.T, machines ...*machine) {
 			}
 		}
 		m.flushNow(t)
-		if _, err := m.store.Prove(func(int) error { return nil }); err != nil {
+		if _, err := m.state.Store.Prove(func(int) error { return nil }); err != nil {
 			t.Fatal(err)
 		}
 	}

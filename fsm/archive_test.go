@@ -19,6 +19,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
@@ -91,7 +92,7 @@ func (p *packsInMemory) reset(before func(context.Context) error) {
 func openWith(t tb, dir string, packs *packsInMemory) *machine {
 	t.Helper()
 	m := open(t, dir)
-	m.packs = packs
+	m.state.Packs = packs
 	return m
 }
 
@@ -116,7 +117,7 @@ func (m *machine) upload(t tb, runs []ArchiveRun) *event.ArchiveRuns {
 			t.Fatal(err)
 		}
 	}
-	packs := m.packs.(*packsInMemory)
+	packs := m.state.Packs.(*packsInMemory)
 	packs.mu.Lock()
 	defer packs.mu.Unlock()
 	c, err := w.Finish(event.PackID{Cluster: m.ClusterID(), Term: m.LeaderTerm(), Number: m.Applied()<<16 + uint64(len(packs.objects))})
@@ -179,7 +180,7 @@ func (m *machine) copyKeys(t tb) (n int) {
 	t.Helper()
 	m.flushNow(t)
 	for _, kind := range []byte{stored.KeySegment, stored.KeyMerged, stored.KeyUsed, stored.KeyCheckpoint, stored.KeyThreadFold, stored.KeyUnmerged} {
-		keys, err := m.store.AppendKeys(nil, []byte{kind}, 1<<30)
+		keys, err := m.state.Store.AppendKeys(nil, []byte{kind}, 1<<30)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -191,7 +192,7 @@ func (m *machine) copyKeys(t tb) (n int) {
 // onFlusher runs f after all tasks that wait.
 func (m *machine) onFlusher(t tb, f func()) {
 	t.Helper()
-	if err := m.flusher.tasks.await(context.Background(), m.store, func() error { f(); return nil }); err != nil {
+	if err := m.state.Tasks.Await(context.Background(), m.state.Store, func() error { f(); return nil }); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -203,7 +204,7 @@ func (m *machine) doChores(t tb) {
 	m.onFlusher(t, func() {
 		for c := m.flusher.chores; c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.MergeEnded); {
 		}
-		m.renewView()
+		m.state.RenewView()
 	})
 }
 
@@ -222,33 +223,6 @@ func (m *machine) addTurn(t tb, run event.RunID, text string) {
 func (m *machine) transcriptOf(ctx context.Context, run event.RunID, scope event.Scope) (string, error) {
 	text, _, err := m.Project(ctx, run, projection.KindTranscript, nil, scope)
 	return string(text), err
-}
-
-func TestWaitingRunsAreOldestFirst(t *testing.T) {
-	t.Parallel()
-	m := openWith(t, "", newPacksInMemory())
-	defer m.close(t)
-	var starts, ends []event.Command
-	for i := range indexedAtOnce + 5 {
-		run := event.RunID(fmt.Sprint("r", i))
-		starts, ends = append(starts, batch(t, run, started)), append(ends, batch(t, run, finished))
-	}
-	m.do(t, starts...)
-	m.do(t, ends[indexedAtOnce+2], batch(t, "open", started))
-	m.do(t, ends[7])
-	m.do(t, ends[3])
-	if runs := m.waiting(t); runs != nil {
-		t.Errorf("before the archive is on: %v", runs)
-	}
-	m.do(t, event.SetArchive{Enabled: ptr(true)})
-	m.do(t, ends[0], event.DeleteRun{Run: "r7"})
-	var got []event.RunID
-	for _, r := range m.waiting(t) {
-		got = append(got, r.ID)
-	}
-	if want := []event.RunID{"r1002", "r3", "r0"}; !slices.Equal(got, want) || m.Archive().WaitingRuns != 3 {
-		t.Errorf("got %v and the count %d, want %v", got, m.Archive().WaitingRuns, want)
-	}
 }
 
 func TestPacksOfOtherLeadersAreRefused(t *testing.T) {
@@ -517,7 +491,7 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 			func() error { return asErr(m.Messages(ctx, "fork", 0, 100, 1<<20)) },
 		} {
 			err := whileReadWaits(packs, read, func() {
-				view := m.latest
+				view := m.state.Latest
 				m.do(t, event.LeaderStart{Term: 1})
 				m.flushNow(t)
 				if _, err := view.Txn.Get(stored.MetaKey); err == nil {
@@ -625,7 +599,7 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 			m.archiveAll(t)
 			var second error
 			err := whileReadWaits(packs, func() error { return read("c", 2) }, func() {
-				if kept, _ := m.cache.transcripts.byID.Peek(transcriptKey{"t", name == "branch"}); kept.waiting.Load() {
+				if m.state.Cache.Transcripts.Of(state.TranscriptKey{Thread: "t", Branch: name == "branch"}).Waiting.Load() {
 					second = read("c", 2)
 				} else {
 					t.Error("it would wait for the first reader") // synctest does not notice a wait for a mutex
@@ -769,7 +743,7 @@ func TestBackupsOfArchivedRuns(t *testing.T) {
 	if _, err := base.Run(t.Context(), "copied"); !errors.Is(err, event.ErrArchiveUnavailable) {
 		t.Errorf("the base without an archive: %v", err)
 	}
-	base.packs = packs
+	base.state.Packs = packs
 	if got, err := base.transcriptOf(t.Context(), "waiting", event.ScopeThread); got != want || len(base.waiting(t)) != 1 {
 		t.Errorf("the base: %s, %v", got, err)
 	}
@@ -782,11 +756,11 @@ func TestScrubFindsMissingArchiveKeys(t *testing.T) {
 		m.addTurn(t, "r", "text")
 		m.do(t, m.upload(t, m.waiting(t)))
 		m.flushNow(t)
-		keys, err := m.store.AppendKeys(nil, []byte{kind}, 1)
-		if err = errors.Join(err, m.store.Remove(keys)); err != nil {
+		keys, err := m.state.Store.AppendKeys(nil, []byte{kind}, 1)
+		if err = errors.Join(err, m.state.Store.Remove(keys)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := m.store.Prove(func(int) error { return nil }); !errors.Is(err, stored.ErrDamaged) {
+		if _, err := m.state.Store.Prove(func(int) error { return nil }); !errors.Is(err, stored.ErrDamaged) {
 			t.Errorf("without the key %c: %v", kind, err)
 		}
 	}

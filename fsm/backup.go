@@ -30,7 +30,7 @@ func (m *Machine) backup(ctx context.Context, w io.Writer, secure *bool, withEve
 	if err := m.Flush(ctx); err != nil {
 		return fmt.Errorf("fsm: backup: %w", err)
 	}
-	st, err := m.stored()
+	st, err := m.state.HoldStore()
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (m *Machine) backup(ctx context.Context, w io.Writer, secure *bool, withEve
 	var read stored.BlockReader
 	if withEvents {
 		read = func(ctx context.Context, blocks []Block) ([][]byte, error) {
-			contents, err := m.readBlocks(ctx, st, blocks)
+			contents, err := m.state.ReadBlocks(ctx, st, blocks)
 			if err != nil {
 				return nil, err
 			}
@@ -49,7 +49,7 @@ func (m *Machine) backup(ctx context.Context, w io.Writer, secure *bool, withEve
 		}
 	}
 	if err := st.BackupReading(ctx, out, m.Roster().Level, secure, read); err != nil {
-		return fmt.Errorf("fsm: backup: %w", m.noteDamage(err))
+		return fmt.Errorf("fsm: backup: %w", m.state.NoteDamage(err))
 	}
 	return out.Flush()
 }
@@ -74,7 +74,7 @@ func RestoreBackup(ctx context.Context, f *os.File, cfg Config) (stored.BackupIn
 	}
 	err = m.Restore(io.NopCloser(export))
 	info.Keys, info.ArchivedRuns = m.AccessKeys(), m.Archive().Runs
-	info.OpenRuns, info.Paused = uint64(len(m.openRuns.BySID)), m.Agents().Paused
+	info.OpenRuns, info.Paused = uint64(len(m.state.OpenRuns.BySID)), m.Agents().Paused
 	if cerr := m.Close(); err == nil {
 		err = cerr
 	}

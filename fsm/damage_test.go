@@ -55,7 +55,7 @@ func TestDamageIsNotAnAnswer(t *testing.T) {
 				m.do(t, batch(t, "asks", `{"type":"RUN_STARTED","threadId":"t"}`, asks("i")))
 				m.do(t, create, a, &event.CreateStream{Name: "s", ContentType: "text/plain", Messages: [][]byte{[]byte("one")}})
 				m.flushNow(t)
-				keys, err := m.store.AppendKeys(nil, []byte{kind}, 100)
+				keys, err := m.state.Store.AppendKeys(nil, []byte{kind}, 100)
 				if err != nil || len(keys) == 0 {
 					t.Fatal(keys, err)
 				}
@@ -63,7 +63,7 @@ func TestDamageIsNotAnAnswer(t *testing.T) {
 				if strings.HasSuffix(which, "last") {
 					key = keys[len(keys)-1]
 				}
-				if err := m.store.Update(func(txn *badger.Txn) error { return harm(txn, key) }); err != nil {
+				if err := m.state.Store.Update(func(txn *badger.Txn) error { return harm(txn, key) }); err != nil {
 					t.Fatal(err)
 				}
 				m.close(t)
@@ -76,7 +76,7 @@ func TestDamageIsNotAnAnswer(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer again.Close()
-				if _, err := again.store.Prove(func(int) error { return nil }); !errors.Is(err, stored.ErrDamaged) {
+				if _, err := again.state.Store.Prove(func(int) error { return nil }); !errors.Is(err, stored.ErrDamaged) {
 					t.Errorf("a scrub says %v", err)
 				}
 				if err := useAll(again, t); !errors.Is(err, stored.ErrDamaged) {
@@ -118,8 +118,8 @@ func useAll(m *Machine, t *testing.T) (err error) {
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			m.mu.Unlock() // the process would be gone
-			err = m.noteDamage(fmt.Errorf("%w: %v", stored.ErrDamaged, p))
+			m.state.Mu.Unlock() // the process would be gone
+			err = m.state.NoteDamage(fmt.Errorf("%w: %v", stored.ErrDamaged, p))
 		}
 	}()
 	a := batch(t, "r", `{"type":"TEXT_MESSAGE_START","messageId":"n"}`)
@@ -152,7 +152,7 @@ func TestHungFlushStopsTheMachine(t *testing.T) {
 		if recover() == nil {
 			t.Fatal("applied an entry after the stop")
 		}
-		m.mu.Unlock()
+		m.state.Mu.Unlock()
 	}()
 	m.Apply(entryAt(2, batch(t, "r", custom(1))))
 }
@@ -167,9 +167,9 @@ func TestFailureIsToldWhoeverWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Close()
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	m.fatal(errors.New("the disk hangs"))
+	m.state.Mu.RLock()
+	defer m.state.Mu.RUnlock()
+	m.state.Fatal(errors.New("the disk hangs"))
 	_ = await.Receive(t, "the owner is told", fatal)
 }
 

@@ -269,8 +269,8 @@ func TestLessorLearnsBeforeReaders(t *testing.T) {
 	t.Parallel()
 	m, told := open(t, ""), 0
 	m.OnLease(func(uint64, []event.LeaseView) {
-		if told++; m.mu.TryRLock() {
-			m.mu.RUnlock()
+		if told++; m.state.Mu.TryRLock() {
+			m.state.Mu.RUnlock()
 			t.Error("a reader can see a change that the lessor does not know yet")
 		}
 	})

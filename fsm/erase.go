@@ -13,7 +13,7 @@ import (
 // Deletions returns a number that changes whenever this node's files may have got deleted content: when an entry deletes
 // something, when an entry writes to a deleted run, and when the state is replaced. It is 0 if the machine was opened
 // empty and none of this has happened. It changes before [Machine.Applied] includes the entry.
-func (m *Machine) Deletions() uint64 { return m.deletions.Load() }
+func (m *Machine) Deletions() uint64 { return m.state.Deletions.Load() }
 
 // upkeepPoll is how often Erase looks whether Badger's other upkeep has ended.
 const upkeepPoll = 100 * time.Millisecond
@@ -23,17 +23,17 @@ const upkeepPoll = 100 * time.Millisecond
 // exports. So it can take long. The machine works meanwhile.
 func (m *Machine) Erase(ctx context.Context) error {
 	if err := m.erase(ctx); err != nil {
-		return fmt.Errorf("fsm: erase: %w", m.noteDamage(err))
+		return fmt.Errorf("fsm: erase: %w", m.state.NoteDamage(err))
 	}
 	return nil
 }
 
 func (m *Machine) erase(ctx context.Context) error {
 	// Deletions can already count an entry that Applied does not include yet. The flush must have that entry, too.
-	if err := m.WaitApplied(ctx, m.meta().Index); err != nil {
+	if err := m.WaitApplied(ctx, m.state.Meta().Index); err != nil {
 		return err
 	}
-	if err := m.indexer.erase(ctx); err != nil {
+	if err := m.indexer.Erase(ctx); err != nil {
 		return err
 	}
 	var st *stored.Store
@@ -43,7 +43,7 @@ func (m *Machine) erase(ctx context.Context) error {
 	ended := make(chan error, 1)
 	for {
 		var started bool
-		err := m.flusher.tasks.await(ctx, st, func() error {
+		err := m.state.Tasks.Await(ctx, st, func() error {
 			started = m.flusher.chores.StartErase(ctx, func(err error) { ended <- err })
 			return nil
 		})

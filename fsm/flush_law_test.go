@@ -32,7 +32,7 @@ func (m *machine) requireStateOf(t tb, l *leader) {
 	if got, want := m.sums(t), l.sums(t); got != want {
 		t.Fatalf("the follower has %x, and the leader %x", got, want)
 	}
-	if _, err := m.store.Prove(func(int) error { return nil }); err != nil {
+	if _, err := m.state.Store.Prove(func(int) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -135,17 +135,17 @@ func TestHalfAFlushIsNotSeen(t *testing.T) {
 // flushSome writes the next n keys of a flush, or starts one, and clears the machine's cache.
 func (m *machine) flushSome(t tb, rest []stored.Pair, n int) []stored.Pair {
 	t.Helper()
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.state.Mu.Lock()
+	defer m.state.Mu.Unlock()
 	if len(rest) == 0 {
-		m.cut()
+		m.state.Cut()
 		l := &stored.LargeFlush{}
-		w := stored.Writer{To: l, Packer: m.store.Packer}
-		w.Overlay(m.frozen)
+		w := stored.Writer{To: l, Packer: m.state.Store.Packer}
+		w.Overlay(m.state.Frozen)
 		rest = l.Pairs
 	}
 	n = min(n, len(rest))
-	err := m.store.Update(func(txn *badger.Txn) error {
+	err := m.state.Store.Update(func(txn *badger.Txn) error {
 		for _, p := range rest[:n] {
 			if p.Deleted {
 				if err := txn.Delete(p.Key); err != nil {
@@ -160,14 +160,14 @@ func (m *machine) flushSome(t tb, rest []stored.Pair, n int) []stored.Pair {
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := stored.NewStoreView(m.store)
+	now := stored.NewStoreView(m.state.Store)
 	if rest = rest[n:]; len(rest) == 0 {
-		m.frozen.Written = now
-		m.drop()
+		m.state.Frozen.Written = now
+		m.state.Drop()
 	} else {
-		m.latest.Retire()
-		m.latest = now
+		m.state.Latest.Retire()
+		m.state.Latest = now
 	}
-	m.cache, m.recent = newCache(), recentChunks{}
+	m.state.ResetCaches(0)
 	return rest
 }

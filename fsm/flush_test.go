@@ -56,8 +56,8 @@ func TestFlushesOfManyRuns(t *testing.T) {
 				t.Errorf("%d runs: %d flushes before %s", runs, n, wait)
 			}
 			time.Sleep(2 * time.Millisecond)
-			if n := flushes.Load(); n != 1 || m.flushedIndex() != m.Applied() {
-				t.Errorf("%d runs: %d flushes after %s, up to index %d of %d", runs, n, wait, m.flushedIndex(), m.Applied())
+			if n := flushes.Load(); n != 1 || m.state.FlushedIndex() != m.Applied() {
+				t.Errorf("%d runs: %d flushes after %s, up to index %d of %d", runs, n, wait, m.state.FlushedIndex(), m.Applied())
 			}
 		})
 	}
@@ -74,10 +74,10 @@ func TestManyRunsInParts(t *testing.T) {
 	want := []string{started, fmt.Sprintf(`{"type":"STEP_STARTED","stepName":%q}`, strings.Repeat("n", 400))}
 	m.appendToRuns(t, runs, want[0])
 	m.flusher.stop()
-	before := m.store.Flushes
+	before := m.state.Store.Flushes
 	m.appendToRuns(t, runs, want[1])
 	m.flusher.flush()
-	if parts := m.store.Flushes - before; parts < 2 {
+	if parts := m.state.Store.Flushes - before; parts < 2 {
 		t.Errorf("the flush had %d transactions", parts)
 	}
 	m.crash(t)
@@ -99,13 +99,13 @@ func TestUpkeepAfterARest(t *testing.T) {
 		m := &machine{must(Open(cfg)), cfg}
 		defer m.close(t)
 		m.do(t, batch(t, "r", started, `{"type":"RUN_FINISHED"}`))
-		m.mu.RLock()
-		prefix := stored.LogKey(stored.KeySegment, must(m.find("r")).SID)
-		m.mu.RUnlock()
+		m.state.Mu.RLock()
+		prefix := stored.LogKey(stored.KeySegment, must(m.state.FindRun("r")).SID)
+		m.state.Mu.RUnlock()
 		segments := func(after time.Duration) int {
 			time.Sleep(after)
 			synctest.Wait()
-			return len(must(m.store.AppendKeys(nil, prefix, 10)))
+			return len(must(m.state.Store.AppendKeys(nil, prefix, 10)))
 		}
 		if n := segments(10 * time.Second); n != 1 {
 			t.Fatalf("%d segments before the deletion", n)

@@ -26,11 +26,11 @@ func TestMissingFlush(t *testing.T) {
 		m.do(t, batch(t, "r", custom(i)))
 		m.flushNow(t)
 	}
-	last := m.store.Flushes
+	last := m.state.Store.Flushes
 	if last < 10 {
 		t.Fatalf("%d flushes", last)
 	}
-	if err := m.store.Update(func(txn *badger.Txn) error { return txn.Delete(stored.FlushKey(last - 4)) }); err != nil {
+	if err := m.state.Store.Update(func(txn *badger.Txn) error { return txn.Delete(stored.FlushKey(last - 4)) }); err != nil {
 		t.Fatal(err)
 	}
 	m.close(t)
@@ -52,7 +52,7 @@ func TestShortManifest(t *testing.T) {
 		m.flushNow(t)
 		m.close(t) // writes a table
 		m = open(t, dir)
-		st, db := m.store, m.store.Dir()
+		st, db := m.state.Store, m.state.Store.Dir()
 		m.close(t)
 		for range 100 { // as the flusher does, tick by tick
 			if err := st.NoteManifest(); err != nil {
@@ -80,7 +80,7 @@ func TestEmptyLogs(t *testing.T) {
 		m := open(t, dir)
 		m.do(t, batch(t, "r", started))
 		m.flushNow(t)
-		db := m.store.Dir()
+		db := m.state.Store.Dir()
 		m.close(t)
 		for _, opens := range []func(){
 			func() {
@@ -110,7 +110,7 @@ func TestManifestNoteThatCannotBeWritten(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	m := open(t, dir)
-	note := filepath.Join(m.store.Dir(), "manifest-size")
+	note := filepath.Join(m.state.Store.Dir(), "manifest-size")
 	m.close(t)
 	if err := errors.Join(os.RemoveAll(note), os.MkdirAll(filepath.Join(note, "in the way"), 0o700)); err != nil {
 		t.Fatal(err)

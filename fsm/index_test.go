@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/internal/search"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -107,7 +108,7 @@ func TestIndexOfManyRuns(t *testing.T) {
 		m.addNumbered(t, from, from+10)
 	}
 	m.do(t, batch(t, "late", textChunk("m", "w5x"), `{"type":"RUN_FINISHED"}`))
-	if n := unindexedRuns(m.state); n != 11 {
+	if n := search.UnindexedRuns(m.state); n != 11 {
 		t.Errorf("%d runs are pending, want 11", n)
 	}
 	for range 2 {
@@ -116,11 +117,11 @@ func TestIndexOfManyRuns(t *testing.T) {
 		}
 		m.indexNow(t)
 	}
-	if n, files := unindexedRuns(m.state), len(m.indexFiles(t)); n != 0 || files < 2 || files > 5 {
+	if n, files := search.UnindexedRuns(m.state), len(m.indexFiles(t)); n != 0 || files < 2 || files > 5 {
 		t.Errorf("%d runs are pending, and there are %d files", n, files)
 	}
 	m.flushNow(t)
-	err := m.viewStored(func(v *stored.View) error {
+	err := m.state.ViewStored(func(v *stored.View) error {
 		if sum := stored.GetThreadSum(v.Txn, "t7", index.Version); sum.Runs != 10 || sum.Summary.Title != "w70x" {
 			t.Errorf("the stored sum is %+v", sum)
 		}
@@ -141,7 +142,7 @@ func TestErasureReachesTheIndex(t *testing.T) {
 		t.Fatalf("before the erasure: %q", got)
 	}
 	sums := 0 // of two threads, only one has lost a run
-	err := errors.Join(m.indexer.erase(t.Context()), m.viewFlushed(t.Context(), func(v *stored.View) error {
+	err := errors.Join(m.indexer.Erase(t.Context()), m.viewFlushed(t.Context(), func(v *stored.View) error {
 		return stored.EachDeletedContent(t.Context(), v.Txn, func(key []byte) error {
 			if key[0] == stored.KeyThreadSum {
 				sums++
@@ -187,13 +188,13 @@ func TestRequestsOfASearchToTheArchive(t *testing.T) {
 	expect("without rows", 3+1)
 	m.indexNow(t)
 	expect("with the words of the packs", 1)
-	m.Machine.cfg.IndexBytes = 1
+	m.searching.IndexBytes = 1
 	m.indexNow(t)
 	if expect("with a small index", 3+1); m.indexHas(t, "\nw7x\n") {
 		t.Error("the small index has words")
 	}
 	clear(packs.catalogs)
-	expect("without the catalogs of the packs", pageRequests)
+	expect("without the catalogs of the packs", 64) // the most that one page makes
 
 	packs.reset(func(context.Context) error { return errors.New("down") })
 	stats, err := m.Stats(t.Context(), event.RunFilter{}, allRuns)

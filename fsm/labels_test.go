@@ -17,8 +17,8 @@ func (m *machine) loseLabels(t *rapid.T) {
 	steps := rapid.SampledFrom([]int{0, 2, 100}).Draw(t, "steps")
 	var err error
 	m.onFlusher(t, func() {
-		defer m.renewView()
-		err = m.store.Update(func(txn *badger.Txn) error {
+		defer m.state.RenewView()
+		err = m.state.Store.Update(func(txn *badger.Txn) error {
 			it := txn.NewIterator(badger.IteratorOptions{})
 			defer it.Close()
 			for it.Seek([]byte("x")); it.Valid() && it.Item().Key()[0] <= 'y'; it.Next() {
@@ -29,7 +29,7 @@ func (m *machine) loseLabels(t *rapid.T) {
 			return nil
 		})
 		for whole := false; steps > 0 && !whole && err == nil; steps-- {
-			whole, err = m.store.IndexLabels(5)
+			whole, err = m.state.Store.IndexLabels(5)
 		}
 	})
 	if err != nil {
@@ -120,7 +120,7 @@ func TestFiltersAgreeWithAScan(t *testing.T) {
 			m.do(t, event.CancelRun{Run: id}, event.DeleteRun{Run: id})
 		}
 		m.flushNow(t)
-		err := m.viewStored(func(v *stored.View) error {
+		err := m.state.ViewStored(func(v *stored.View) error {
 			it := v.Txn.NewIterator(badger.IteratorOptions{})
 			defer it.Close()
 			if it.Seek([]byte("x\x00")); it.Valid() && it.Item().Key()[0] <= 'y' {

@@ -52,7 +52,7 @@ func TestLargeFlushInterrupted(t *testing.T) {
 		if whole && step < 5 {
 			t.Fatalf("%d steps: the flush was not large", step)
 		}
-		half := filepath.Join(m.store.Dir(), stored.LargeFlushFile+".tmp") // of a later one, killed before it was noted
+		half := filepath.Join(m.state.Store.Dir(), stored.LargeFlushFile+".tmp") // of a later one, killed before it was noted
 		m.crash(t)
 		if err := os.WriteFile(half, []byte("half a note"), 0o600); err != nil {
 			t.Fatal(err)
@@ -65,7 +65,7 @@ func TestLargeFlushInterrupted(t *testing.T) {
 		if err := m.Scrub(t.Context()); err != nil {
 			t.Errorf("killed at step %d: %v", step, err)
 		}
-		if left, err := filepath.Glob(filepath.Join(m.store.Dir(), stored.LargeFlushFile+"*")); err != nil || len(left) > 0 {
+		if left, err := filepath.Glob(filepath.Join(m.state.Store.Dir(), stored.LargeFlushFile+"*")); err != nil || len(left) > 0 {
 			t.Errorf("killed at step %d: a note is still there: %v, %v", step, left, err)
 		}
 		digest, err := m.Digest(t.Context())
@@ -107,14 +107,14 @@ func TestCompactGivesSpaceBack(t *testing.T) {
 		t.Fatalf("%d bytes are remembered, %v", owed, err)
 	}
 	compacted := make(chan error, 1)
-	m.store.StartCompact(t.Context(), func(err error) { compacted <- err })
-	for !m.store.Compacted(10 * time.Millisecond) {
-		m.renewView() // as the flusher does at each tick
+	m.state.Store.StartCompact(t.Context(), func(err error) { compacted <- err })
+	for !m.state.Store.Compacted(10 * time.Millisecond) {
+		m.state.RenewView() // as the flusher does at each tick
 	}
 	if err := <-compacted; err != nil {
 		t.Fatal(err)
 	}
-	if left := m.store.Bytes(); left > full/6 {
+	if left := m.state.Store.Bytes(); left > full/6 {
 		t.Fatalf("%d bytes of %d are left", left, full)
 	}
 }

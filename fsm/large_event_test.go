@@ -87,10 +87,10 @@ func TestLargestEvent(t *testing.T) {
 func (m *machine) keepsCheckpoint(t *testing.T, state []byte) {
 	t.Helper()
 	prefix := stored.CheckpointPrefix(stored.StreamID{}, projection.KindTranscript)
-	if err := m.store.WriteCheckpoint(prefix, 7, state); err != nil {
+	if err := m.state.Store.WriteCheckpoint(prefix, 7, state); err != nil {
 		t.Fatal(err)
 	}
-	if got, at, err := m.store.ReadCheckpoint(prefix, 9); err != nil || at != 7 || !bytes.Equal(got, state) {
+	if got, at, err := m.state.Store.ReadCheckpoint(prefix, 9); err != nil || at != 7 || !bytes.Equal(got, state) {
 		t.Fatalf("a checkpoint of %d bytes: %d bytes at %d, %v", len(state), len(got), at, err)
 	}
 }
@@ -104,10 +104,10 @@ func TestLargeCheckpoint(t *testing.T) {
 	defer m.close(t)
 	m.keepsCheckpoint(t, []byte(strings.Repeat("text ", 14<<20)))
 	prefix := stored.CheckpointPrefix(stored.StreamID{1}, projection.KindTranscript)
-	if err := m.store.WriteCheckpoint(prefix, 7, make([]byte, stored.MaxDecompressed+1)); err != nil {
+	if err := m.state.Store.WriteCheckpoint(prefix, 7, make([]byte, stored.MaxDecompressed+1)); err != nil {
 		t.Fatal(err)
 	}
-	if got, _, err := m.store.ReadCheckpoint(prefix, 9); got != nil || err != nil {
+	if got, _, err := m.state.Store.ReadCheckpoint(prefix, 9); got != nil || err != nil {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 }
@@ -123,7 +123,7 @@ func TestSwitchReadsNothing(t *testing.T) {
 	if _, err := m.Export(context.Background(), &export); err != nil {
 		t.Fatal(err)
 	}
-	next, res, err := stored.ImportStore(m.Machine.cfg.placement(), m.store.Dir(), &export)
+	next, res, err := stored.ImportStore(m.Machine.cfg.placement(), m.state.Store.Dir(), &export)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,15 +46,15 @@ func TestVerifyAmidLargeFlush(t *testing.T) {
 // whether the flush was complete.
 func (m *machine) killedFlush(step int) (whole bool) {
 	defer func() { _ = recover() }()
-	m.mu.Lock()
-	m.cut()
-	o := m.frozen
-	m.mu.Unlock()
+	m.state.Mu.Lock()
+	m.state.Cut()
+	o := m.state.Frozen
+	m.state.Mu.Unlock()
 	const each = 400 // a value that transactions count whole
-	for n := range uint32(3 * m.store.MaxBatchSize() / each) {
+	for n := range uint32(3 * m.state.Store.MaxBatchSize() / each) {
 		o.Pairs[string(binary.BigEndian.AppendUint32([]byte{stored.KeyFiller}, n))] = make([]byte, each)
 	}
-	err := m.store.Write(o, func() {
+	err := m.state.Store.Write(o, func() {
 		if step--; step == 0 {
 			panic("killed")
 		}
@@ -72,7 +72,7 @@ func TestLargeFlushDamaged(t *testing.T) {
 	m := open(t, t.TempDir())
 	m.do(t, batch(t, "a", started, finished))
 	m.flushNow(t)
-	dir := m.store.Dir()
+	dir := m.state.Store.Dir()
 	m.close(t)
 	l := stored.LargeFlush{Index: 99, Pairs: []stored.Pair{{Key: []byte("k"), Value: []byte("v")}, {Key: []byte("d"), Deleted: true}}}
 	b := l.Encode()

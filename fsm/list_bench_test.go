@@ -128,10 +128,10 @@ func BenchmarkListTenant(b *testing.B) {
 		b.Fatal(err)
 	}
 	for whole := false; !whole; { // the flusher builds the index of thread ids
-		err := m.look(func() error {
-			view := m.view()
+		err := m.state.Look(func() error {
+			view := m.state.View()
 			defer view.Close()
-			_, whole, err = view.Store.ThreadIDs(view.Txn, "acme:", maxNamedThreads)
+			_, whole, err = view.Store.ThreadIDs(view.Txn, "acme:", 20_000)
 			return err
 		})
 		if err != nil {

@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
 // LocalCopies drops this node's copies of archived runs. Each node decides this for itself, by its own clock and its own
 // check of the pack. It can be called from any goroutine.
 type LocalCopies struct {
-	archive *ArchiveReader
-	flusher *flusher
+	machine *Machine
 
 	dropping sync.Mutex                 // held while copies are dropped
 	damaged  map[event.PackID]time.Time // packs whose check has failed, and when
@@ -72,12 +72,12 @@ func (c *LocalCopies) DropLocalCopies(ctx context.Context, now time.Time) (damag
 // nextDue returns the first pack after last whose copies are due, or nil. It reads the setting each time, so that a
 // change takes effect at once.
 func (c *LocalCopies) nextDue(ctx context.Context, last *Pack, now time.Time) (*Pack, error) {
-	a := c.archive.Archive()
+	a := c.machine.Archive()
 	if !a.Enabled || a.KeepLocalMs < 0 || ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	var due []Pack
-	err := c.archive.viewFlushed(ctx, func(v *stored.View) (err error) {
+	err := c.machine.viewFlushed(ctx, func(v *stored.View) (err error) {
 		due, err = stored.PacksWithCopies(v.Txn, last, event.Time(now.UnixMilli()-a.KeepLocalMs), 1)
 		return err
 	})
@@ -90,12 +90,12 @@ func (c *LocalCopies) nextDue(ctx context.Context, last *Pack, now time.Time) (*
 // NextDrop returns the first time after now at which [LocalCopies.DropLocalCopies] has more work. It is zero if there is
 // none until the setting changes or a pack is added.
 func (c *LocalCopies) NextDrop(ctx context.Context, now time.Time) (time.Time, error) {
-	a := c.archive.Archive()
+	a := c.machine.Archive()
 	if !a.Enabled || a.KeepLocalMs < 0 {
 		return time.Time{}, nil
 	}
 	var next []Pack
-	err := c.archive.viewFlushed(ctx, func(v *stored.View) (err error) {
+	err := c.machine.viewFlushed(ctx, func(v *stored.View) (err error) {
 		notDue := Pack{LastEnd: event.Time(max(0, now.UnixMilli()-a.KeepLocalMs+1))}
 		next, err = stored.PacksWithCopies(v.Txn, &notDue, math.MaxInt64, 1)
 		return err
@@ -111,7 +111,7 @@ func (c *LocalCopies) dropPack(ctx context.Context, due *Pack, now time.Time) er
 	var st *stored.Store
 	var runs []stored.StreamID
 	copies := false
-	err := c.archive.viewFlushed(ctx, func(v *stored.View) error {
+	err := c.machine.viewFlushed(ctx, func(v *stored.View) error {
 		st = v.Store
 		return stored.PackMembers(v.Txn, due.ID, func(sid stored.StreamID, _ *stored.Pointer) (err error) {
 			if runs = append(runs, sid); !copies {
@@ -130,9 +130,9 @@ func (c *LocalCopies) dropPack(ctx context.Context, due *Pack, now time.Time) er
 	if err != nil {
 		return err
 	}
-	return c.archive.tasks.await(ctx, st, func() error {
-		defer c.flusher.metrics.dropped.Inc()
-		defer c.archive.state.renewView()
+	return c.machine.state.Tasks.Await(ctx, st, func() error {
+		defer c.machine.metrics.dropped.Inc()
+		defer c.machine.state.RenewView()
 		return st.Remove([][]byte{stored.CopiesKey(due.LastEnd, due.ID)})
 	})
 }
@@ -142,18 +142,18 @@ func (c *LocalCopies) check(ctx context.Context, id event.PackID, now time.Time)
 	if _, failed := c.damaged[id]; failed {
 		return event.ErrArchiveDamaged
 	}
-	pack, err := c.archive.Pack(id)
+	pack, err := c.machine.Pack(id)
 	if pack == nil {
 		return err // it was forgotten a moment ago, so no run points to it
 	}
-	content, err := c.archive.state.packs.OpenPack(ctx, id)
+	content, err := c.machine.state.Packs.OpenPack(ctx, id)
 	if err == nil {
 		err = errors.Join(CheckPack(*pack, content), content.Close())
 	}
 	if err == nil {
 		return nil
 	}
-	if err = sourceError(ctx, err); errors.Is(err, event.ErrArchiveDamaged) {
+	if err = state.SourceError(ctx, err); errors.Is(err, event.ErrArchiveDamaged) {
 		c.damaged[id] = now
 	}
 	return err
@@ -162,14 +162,9 @@ func (c *LocalCopies) check(ctx context.Context, id event.PackID, now time.Time)
 // dropSome lets the flusher do one step, and returns the runs that are left.
 func (c *LocalCopies) dropSome(ctx context.Context, st *stored.Store, pack event.PackID, runs []stored.StreamID) ([]stored.StreamID, error) {
 	var done int
-	err := c.archive.tasks.await(ctx, st, func() (err error) {
-		done, err = c.flusher.chores.DropCopies(pack, runs)
-		s := c.archive.state
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for _, sid := range runs[:done] {
-			s.recent.remove(sid)
-		}
+	err := c.machine.state.Tasks.Await(ctx, st, func() (err error) {
+		done, err = c.machine.flusher.chores.DropCopies(pack, runs)
+		c.machine.state.ForgetRecent(runs[:done])
 		return err
 	})
 	if err != nil {

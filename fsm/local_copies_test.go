@@ -39,7 +39,7 @@ func TestUnreadablePacksHoldUpNoOthers(t *testing.T) {
 				delete(packs.objects, c.Pack)
 			}
 		}
-		m.packs = source
+		m.state.Packs = source
 		perPack := m.copyKeys(t) / (cold + 2)
 		now := time.Now()
 		for range 1 + cold/unreadPerCall {

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -63,9 +64,9 @@ func (m *machine) close(t tb) {
 // crash ends the machine without a last flush, like a killed process.
 func (m *machine) crash(t tb) {
 	t.Helper()
-	m.mu.Lock()
-	m.stopLocked(errors.New("crashed"))
-	m.mu.Unlock()
+	m.state.Mu.Lock()
+	m.state.StopLocked(errors.New("crashed"))
+	m.state.Mu.Unlock()
 	m.close(t)
 }
 
@@ -200,17 +201,6 @@ func TestBeyondTheTail(t *testing.T) {
 	}
 }
 
-// entryIn returns the entry with a time that is late ms later.
-func entryIn(t tb, l *raft.Log, late uint64) *raft.Log {
-	t.Helper()
-	e, err := event.DecodeEntry(l.Data)
-	if err != nil {
-		t.Fatal(err)
-	}
-	e.Time += event.Time(late)
-	return &raft.Log{Index: l.Index, Term: l.Term, Type: l.Type, Data: event.AppendEntry(nil, e)}
-}
-
 type sums struct{ index, hash, digest uint64 }
 
 func (m *machine) sums(t tb) sums {
@@ -257,4 +247,37 @@ func tempDirs(t *testing.T) func() string {
 	root := t.TempDir()
 	n := 0
 	return func() string { n++; return fmt.Sprintf("%s/%d", root, n) }
+}
+
+// settle returns when the flusher has done its current tasks.
+func (m *machine) settle() {
+	done := make(chan struct{})
+	m.state.Tasks <- state.Task{Store: m.state.Store, Do: func() error { close(done); return nil }}
+	<-done
+}
+
+func (m *machine) bytesUnder(t tb, kind byte) (n int) {
+	t.Helper()
+	keys, err := m.state.Store.AppendKeys(nil, []byte{kind}, 1<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	txn := m.state.Store.NewTransaction(false)
+	defer txn.Discard()
+	for _, k := range keys {
+		item, err := txn.Get(k)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n += int(item.ValueSize())
+	}
+	return n
+}
+
+// must returns v, or panics with err.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
 }

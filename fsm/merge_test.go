@@ -28,15 +28,15 @@ func TestWrittenOnce(t *testing.T) {
 			"two":   map[byte]int{stored.KeyMerged: 2}[kind], // the segment, and the mark that it counts
 			"whole": map[byte]int{stored.KeySegment: 1}[kind],
 		} {
-			r, err := m.read(run)
+			r, err := m.state.ReadRun(run)
 			if err != nil {
 				t.Fatal(err)
 			}
-			keys, err := m.store.AppendKeys(nil, stored.LogKey(kind, r.run.SID), 10)
+			keys, err := m.state.Store.AppendKeys(nil, stored.LogKey(kind, r.Run.SID), 10)
 			if err != nil || len(keys) != want {
 				t.Errorf("run %s has %d keys of kind %c, want %d: %v", run, len(keys), kind, want, err)
 			}
-			r.release()
+			r.Release()
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/runlog/runlog/fsm/internal/search"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -21,7 +23,7 @@ type metrics struct {
 	dropped      prometheus.Counter
 }
 
-func newMetrics(reg prometheus.Registerer, s *state) *metrics {
+func newMetrics(reg prometheus.Registerer, s *state.State) *metrics {
 	m := &metrics{
 		applySeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "runlog_apply_seconds", Help: "Time to apply one Raft entry.", Buckets: prometheus.ExponentialBuckets(10e-6, 4, 8)}),
@@ -47,10 +49,10 @@ func newMetrics(reg prometheus.Registerer, s *state) *metrics {
 		reg.MustRegister(
 			prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 				Name: "runlog_index_pending_runs", Help: "Ended runs that the search index does not have yet. Searches and statistics read their events.",
-			}, func() float64 { return float64(unindexedRuns(s)) }),
+			}, func() float64 { return float64(search.UnindexedRuns(s)) }),
 			prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 				Name: "runlog_index_bytes", Help: "Size of the files of the search index.",
-			}, func() float64 { return float64(indexBytes(s)) }))
+			}, func() float64 { return float64(search.IndexBytes(s)) }))
 	}
 	return m
 }

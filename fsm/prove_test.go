@@ -59,7 +59,7 @@ func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 	stop()
 	proving.Wait()
 	all.flushNow(t)
-	if r, err := m.store.Prove(func(int) error { return nil }); err != nil || r.Runs != 200 {
+	if r, err := m.state.Store.Prove(func(int) error { return nil }); err != nil || r.Runs != 200 {
 		t.Errorf("at the end: %d runs, %v", r.Runs, err)
 	}
 }

@@ -104,7 +104,7 @@ func TestChangesAreForgotten(t *testing.T) {
 			break
 		}
 	}
-	if keys, err := m.store.AppendKeys(nil, stored.LogKey(stored.KeySegment, stored.ChangesID), 100); err != nil || len(keys) != hours-15 {
+	if keys, err := m.state.Store.AppendKeys(nil, stored.LogKey(stored.KeySegment, stored.ChangesID), 100); err != nil || len(keys) != hours-15 {
 		t.Fatalf("%d segments are left, %v", len(keys), err)
 	}
 	check(m)

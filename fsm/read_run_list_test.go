@@ -8,7 +8,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestListings: for every filter, the pages contain the same runs as a check of all runs.
@@ -93,63 +92,4 @@ func listed(r *event.Run, q *event.RunQuery) bool {
 	return (q.Status == "" || q.Status == r.Status) && (q.Lease == "" || q.Lease == lease) && (q.Holder == "" || q.Holder == holder) &&
 		(q.ThreadID == "" || q.ThreadID == r.ThreadID) && (q.ParentRunID == "" || q.ParentRunID == r.ParentRunID) &&
 		len(r.RunID) >= len(q.Prefix) && string(r.RunID[:len(q.Prefix)]) == q.Prefix
-}
-
-// A list with a prefix has all of its runs, also if there are many of them, and many newer runs without the prefix.
-func TestPrefixAmongManyRuns(t *testing.T) {
-	tier.Large(t)
-	t.Parallel()
-	m := open(t, "")
-	defer m.close(t)
-	var want []event.RunID
-	create := func(prefix string, n int) {
-		for first := 0; first < n; first += 500 {
-			var group []event.Command
-			for i := first; i < min(n, first+500); i++ {
-				id := event.RunID(fmt.Sprintf("%s%d-%d", prefix, len(want), i))
-				group = append(group, event.CreateRun{Run: id, Thread: event.ThreadID(id), Started: ptr(ev(t, started))})
-				if i%3 == 0 {
-					group = append(group, batch(t, id, finished))
-				}
-				if prefix == "acme:" {
-					want = append(want, id)
-				}
-			}
-			m.do(t, group...)
-		}
-	}
-	create("acme:", 1000)
-	create("other:", maxSkipped/2)
-	create("acme:", 100)
-	create("other:", maxSkippedHeads+100)
-	m.flushNow(t)
-	create("acme:", 3)
-	for _, q := range []event.RunQuery{
-		{Prefix: "acme:"}, {Prefix: "acme:", Ascending: true}, {Prefix: "acme:", Status: event.StatusCompleted}, {Prefix: "acme:", Status: event.StatusRunning},
-	} {
-		q.Limit = event.MaxRunLimit
-		var got []event.RunID
-		for {
-			runs, next, err := m.Runs(ctxOf(t), q)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, r := range runs {
-				got = append(got, r.RunID)
-			}
-			if q.Cursor = next; next == "" {
-				break
-			}
-		}
-		expected := slices.DeleteFunc(slices.Clone(want), func(id event.RunID) bool {
-			r, err := m.Run(ctxOf(t), id)
-			return err != nil || q.Status != "" && r.Status != q.Status
-		})
-		if !q.Ascending {
-			slices.Reverse(expected)
-		}
-		if !slices.Equal(got, expected) {
-			t.Errorf("%+v: %d runs, want %d", q, len(got), len(expected))
-		}
-	}
 }

@@ -18,7 +18,7 @@ import (
 // already open.
 func (m *Machine) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
-	next, res, err := stored.ImportStore(m.cfg.placement(), m.store.Dir(), rc)
+	next, res, err := stored.ImportStore(m.cfg.placement(), m.state.Store.Dir(), rc)
 	if err != nil {
 		return fmt.Errorf("fsm: restore: %w", err)
 	}
@@ -34,8 +34,8 @@ func (m *Machine) Restore(rc io.ReadCloser) error {
 // stops and writes nothing more. The files on disk then decide which store the next start opens.
 func (m *Machine) switchTo(next *stored.Store, res *stored.Resident) error {
 	m.flusher.stop()
-	m.mu.Lock()
-	old := m.store
+	m.state.Mu.Lock()
+	old := m.state.Store
 	var err error
 	if next.Dir() != "" {
 		err = stored.SwitchCurrent(m.cfg.Dir, filepath.Base(next.Dir()))
@@ -43,13 +43,13 @@ func (m *Machine) switchTo(next *stored.Store, res *stored.Resident) error {
 	if err == nil {
 		m.take(next, res)
 	}
-	m.mu.Unlock()
+	m.state.Mu.Unlock()
 	if err != nil {
-		m.fatal(fmt.Errorf("fsm: restore: %w", err))
+		m.state.Fatal(fmt.Errorf("fsm: restore: %w", err))
 		return err
 	}
 	m.flusher.start()
-	m.watches.wakeAll()
+	m.watches.WakeAll()
 	return errors.Join(old.Close(), old.Delete())
 }
 
@@ -59,7 +59,7 @@ func (m *Machine) Digest(ctx context.Context) (uint64, error) {
 	if err := m.Flush(ctx); err != nil {
 		return 0, err
 	}
-	st, err := m.stored()
+	st, err := m.state.HoldStore()
 	if err != nil {
 		return 0, err
 	}

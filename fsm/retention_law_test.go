@@ -146,7 +146,7 @@ func (l *retentionLaw) purge(t *rapid.T) {
 	for limit := rapid.IntRange(1, 4).Draw(t, "at a time"); ; {
 		l.leader.flushNow(t)
 		l.leader.indexAll(t)
-		l.leader.search.ended.Moved.Store(true) // as after some seconds: the search looks again at the runs that have stayed
+		l.leader.flusher.ended.Moved.Store(true) // as after some seconds: the search looks again at the runs that have stayed
 		found := 0
 		for n := l.purgeSome(t, limit); n > 0; n = l.purgeSome(t, limit) {
 			found += n

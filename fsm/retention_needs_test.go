@@ -108,7 +108,7 @@ func TestRetentionKeepsWhatIsNeeded(t *testing.T) {
 			m.do(t, c.then)
 		}
 		for range 3 { // one purge can free another run
-			m.search.ended.Moved.Store(true)
+			m.flusher.ended.Moved.Store(true)
 			m.purgeDue(t)
 		}
 		if got := m.left(t); !slices.Equal(got, c.kept) {

@@ -64,7 +64,7 @@ func TestRetentionIsAsked(t *testing.T) {
 		t.Fatalf("%v are due", ids)
 	}
 	version := func(key []byte) (v byte) {
-		err := m.store.View(func(txn *badger.Txn) error {
+		err := m.state.Store.View(func(txn *badger.Txn) error {
 			value, err := badgerdb.Get(txn, key)
 			v = value[0]
 			return err
@@ -74,11 +74,11 @@ func TestRetentionIsAsked(t *testing.T) {
 		}
 		return v
 	}
-	r, err := m.read("r0")
+	r, err := m.state.ReadRun("r0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.release()
+	defer r.Release()
 	if mv, hv := version(stored.MetaKey), version(stored.LogKey(stored.KeyHead, r.SID)); mv != stored.MetaVersion || hv != stored.HeadVersion {
 		t.Fatalf("meta of version %d, head of version %d", mv, hv)
 	}
@@ -112,9 +112,9 @@ func TestRetentionSurvives(t *testing.T) {
 		t.Fatal(err)
 	}
 	check(other, "restored")
-	keys, err := m.store.AppendKeys(nil, []byte{stored.KeyEnded}, 100)
+	keys, err := m.state.Store.AppendKeys(nil, []byte{stored.KeyEnded}, 100)
 	if err == nil {
-		err = m.store.Remove(keys) // a state of before there was an index
+		err = m.state.Store.Remove(keys) // a state of before there was an index
 	}
 	if err != nil || len(keys) < 6 {
 		t.Fatal(keys, err)
@@ -230,12 +230,12 @@ func TestDamagedRunBlocksNoPurge(t *testing.T) {
 	if ids, _ := m.due(t); fmt.Sprint(ids) != "[r0 r1 r2]" {
 		t.Fatalf("%v are due", ids)
 	}
-	r, err := m.read("r1")
+	r, err := m.state.ReadRun("r1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.release()
-	if err := m.store.Update(func(txn *badger.Txn) error { return txn.Set(stored.LogKey(stored.KeyHead, r.SID), []byte("damaged")) }); err != nil {
+	r.Release()
+	if err := m.state.Store.Update(func(txn *badger.Txn) error { return txn.Set(stored.LogKey(stored.KeyHead, r.SID), []byte("damaged")) }); err != nil {
 		t.Fatal(err)
 	}
 	m.close(t)

@@ -86,7 +86,7 @@ func TestUnknownLevelStopsTheNode(t *testing.T) {
 		if err, _ := recover().(error); err == nil || !strings.Contains(err.Error(), "run a newer build") {
 			t.Fatalf("Apply has ended with %v", err)
 		}
-		m.mu.Unlock() // a node ends with the lock
+		m.state.Mu.Unlock() // a node ends with the lock
 	}()
 	m.do(t, event.RaiseLevel{Level: event.LevelCurrent + 1})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/rules"
 )
 
 // scheduler is a machine that the test leads. Its times are hours apart, so the real time of the test changes nothing.
@@ -25,7 +26,7 @@ var hourly = event.SchedulePlan{Cron: "@hourly", Zone: "UTC", Input: []byte(`{"n
 
 // hourAt returns a time on 1 January 2027.
 func hourAt(hour float64) event.Time {
-	return timeOf(time.Date(2027, time.January, 1, 0, 0, 0, 0, time.UTC)) + event.Time(hour*3_600_000)
+	return event.Time(time.Date(2027, time.January, 1, 0, 0, 0, 0, time.UTC).UnixMilli()) + event.Time(hour*3_600_000)
 }
 
 func newScheduler(t *testing.T, dir string) *scheduler {
@@ -231,19 +232,23 @@ func TestSchedulesOfATenantAreLimited(t *testing.T) {
 	s := newScheduler(t, "")
 	large := hourly
 	large.Input = make([]byte, event.MaxScheduleBytes-3000)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	tx := begin(s.state, 1, false) // no entry is that large
+	s.state.Mu.Lock()
+	defer s.state.Mu.Unlock()
 	for i, c := range []struct {
 		id   event.ScheduleID
 		plan event.SchedulePlan
 		fits bool
 	}{{"a:1", hourly, true}, {"a:2", hourly, true}, {"a:3", large, false}, {"a:2", hourly, true}} {
-		if r := putSchedule(tx, &event.PutSchedule{ID: c.id, Plan: c.plan}); (r.Refusal == nil) != c.fits {
+		put := event.Entry{Commands: []event.Command{&event.PutSchedule{ID: c.id, Plan: c.plan}}} // too large to be encoded
+		var r event.Result
+		s.state.Change(func() {
+			r = rules.Apply(s.state, rules.Entry{Index: s.state.Active.Meta.Index + 1, Term: 1, Entry: put}, false).Results[0]
+		})
+		if (r.Refusal == nil) != c.fits {
 			t.Errorf("%d: %v", i, r.Refusal)
 		}
 	}
-	if a, b := s.schedules.Size("a:"), s.schedules.Size("b:"); a != 2*hourly.Size() || b != 0 {
+	if a, b := s.state.Schedules.Size("a:"), s.state.Schedules.Size("b:"); a != 2*hourly.Size() || b != 0 {
 		t.Errorf("sizes %d and %d", a, b)
 	}
 }

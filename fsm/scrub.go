@@ -18,7 +18,7 @@ var errReplaced = errors.New("the state was closed during the scrub")
 // [Config.Fatal]. The files are read through the page cache, so data that the kernel has in memory is not read from the
 // disk again.
 func (m *Machine) Scrub(ctx context.Context) error {
-	st, err := m.stored()
+	st, err := m.state.HoldStore()
 	if err != nil {
 		return err
 	}
@@ -39,5 +39,5 @@ func (m *Machine) Scrub(ctx context.Context) error {
 		}
 		return nil
 	})
-	return m.noteDamage(err)
+	return m.state.NoteDamage(err)
 }

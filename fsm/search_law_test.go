@@ -47,7 +47,7 @@ func TestFindingAgreesWithTranscripts(t *testing.T) {
 				c.change()
 				c.changeIndex()
 			}
-			c.m.scanTime = scanTime
+			c.m.searching.ScanTime = scanTime
 			all := c.read()
 			for range 3 {
 				may, filter := c.caller(), c.filter()
@@ -202,7 +202,7 @@ func (c *conversations) changeIndex() {
 			}
 		}
 	case "strip":
-		m.Machine.cfg.IndexBytes = 1
+		m.searching.IndexBytes = 1
 		m.indexNow(t)
 	case "damage":
 		c.changeFile(func(path string, data []byte) error {
@@ -212,7 +212,7 @@ func (c *conversations) changeIndex() {
 	case "lose":
 		c.changeFile(func(path string, _ []byte) error { return os.Remove(path) })
 	case "erase":
-		if err := m.indexer.erase(context.Background()); err != nil {
+		if err := m.indexer.Erase(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 	case "restart": // the files are newer than the state, until that is restored

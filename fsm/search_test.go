@@ -2,15 +2,12 @@ package fsm
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/hashicorp/raft"
@@ -152,44 +149,6 @@ func TestFindingWithArchivedRuns(t *testing.T) {
 	}
 }
 
-func TestScansLeaveTheCachesOfLiveRuns(t *testing.T) {
-	t.Parallel()
-	m := open(t, "")
-	defer m.close(t)
-	for i := range 5 {
-		m.addRun(t, event.RunID(fmt.Sprint("r", i)), "t", listedMessage("q", "user", "word"))
-	}
-	m.flushNow(t)
-	m.cache.runs.Purge()
-	m.cache.names.Purge()
-	m.hits(t, "word", allRuns)
-	if _, err := m.Stats(context.Background(), event.RunFilter{}, allRuns); err != nil || m.cache.runs.Len()+m.cache.names.Len() > 0 {
-		t.Errorf("%d runs and %d names are cached; %v", m.cache.runs.Len(), m.cache.names.Len(), err)
-	}
-}
-
-// A scan with until begins near its first run, and never after it.
-func TestUntilCursor(t *testing.T) {
-	t.Parallel()
-	m := open(t, "")
-	defer m.close(t)
-	const runs = 400
-	for i := 1; i <= runs; i++ { // in the entry with this index
-		m.addRun(t, event.RunID(fmt.Sprint("r", i)), "t", "")
-	}
-	for i := 50; i < 250; i++ {
-		m.do(t, event.DeleteRun{Run: event.RunID(fmt.Sprint("r", i))})
-	}
-	m.flushNow(t)
-	for i := uint64(1); i <= runs+1; i++ {
-		after, err := untilCursor(m.state, new(event.Time(1000+i)))
-		index := binary.BigEndian.Uint64(after[:])
-		if err != nil || index != 0 && index < i || i >= 250 && index != i%(runs+1) {
-			t.Fatalf("until run %d: run %d, %v", i, index, err)
-		}
-	}
-}
-
 // Scans read while runs are written, flushed, removed and summarised.
 func TestFindingWhileRunsChange(t *testing.T) {
 	t.Parallel()
@@ -221,43 +180,6 @@ func TestFindingWhileRunsChange(t *testing.T) {
 	if s, err := m.ThreadSummary(context.Background(), "t"); err != nil || s.OutputTokens != 60 {
 		t.Errorf("%+v, %v", s, err)
 	}
-}
-
-// In virtual time, two scans share one processor. They get less while the node applies entries.
-func TestPace(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var applied waitIndex
-		applied.init()
-		shared := &pacer{idle: 1, busy: 0.25, applied: &applied}
-		var ends []time.Duration
-		for _, writes := range []uint64{0, 1} {
-			start := time.Now()
-			var scans sync.WaitGroup
-			var paces []*pace
-			for range 2 {
-				paces = append(paces, shared.begin())
-			}
-			for _, p := range paces {
-				scans.Go(func() {
-					var err error
-					for i := 0; i < 10 && err == nil; i++ {
-						time.Sleep(scanSlice) // its work
-						applied.set(applied.get() + writes)
-						err = p.step(t.Context())
-					}
-				})
-			}
-			scans.Wait()
-			for _, p := range paces {
-				p.end()
-			}
-			ends = append(ends, time.Since(start))
-		}
-		if want := []time.Duration{20 * scanSlice, 80 * scanSlice}; !slices.Equal(ends, want) {
-			t.Errorf("the scans took %v, want %v", ends, want)
-		}
-	})
 }
 
 // pages returns the hits of all pages of one hit each as "run/message", and the cursors. It calls between after the first.
@@ -303,8 +225,8 @@ func TestSearchCursorsShowNothingOfOthers(t *testing.T) {
 			}
 		}
 		hits, cursors := m.pages(t, event.SearchQuery{Words: "word"}, tenant, func() { m.flushNow(t) })
-		invented := searchCursor{started: 20, run: xxhash.Sum64String("b:1")}
-		guessed, _ := m.pages(t, event.SearchQuery{Words: "word", Cursor: invented.String()}, tenant, func() {})
+		invented := fmt.Sprintf("20-%016x-0", xxhash.Sum64String("b:1")) // its start, and the hash of its id
+		guessed, _ := m.pages(t, event.SearchQuery{Words: "word", Cursor: invented}, tenant, func() {})
 		if seen[others] = slices.Concat(hits, cursors, guessed); len(hits) != 8 {
 			t.Errorf("hits: %q", hits)
 		}

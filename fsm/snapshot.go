@@ -52,14 +52,14 @@ func (m *Machine) Export(ctx context.Context, w io.Writer) (index uint64, err er
 	if err := m.Flush(ctx); err != nil {
 		return 0, fmt.Errorf("fsm: export: %w", err)
 	}
-	st, err := m.stored()
+	st, err := m.state.HoldStore()
 	if err != nil {
 		return 0, err
 	}
 	defer st.ReleaseLong()
 	begin := func(mt *stored.Meta) error { index = mt.Index; return nil }
 	if err := st.Export(ctx, w, begin); err != nil {
-		return 0, fmt.Errorf("fsm: export: %w", m.noteDamage(err))
+		return 0, fmt.Errorf("fsm: export: %w", m.state.NoteDamage(err))
 	}
 	return index, nil
 }

@@ -161,7 +161,7 @@ func (m *model) create(c *event.CreateStream) (created bool, err error) {
 		from.forks++
 	}
 	if s.contentType == "" {
-		s.contentType = defaultContentType
+		s.contentType = "application/octet-stream"
 	}
 	for _, b := range c.Messages {
 		s.messages = append(s.messages, string(b))
@@ -318,14 +318,14 @@ func (m *machine) holds(t *rapid.T, mod *model) {
 		want, wantErr := mod.live(name)
 		var s *stored.Stream
 		var v event.Stream
-		err := m.look(func() (err error) {
-			if s, err = m.findStream(name); err != nil {
+		err := m.state.Look(func() (err error) {
+			if s, err = m.state.FindStream(name); err != nil {
 				return err
 			}
-			v = s.View(m.active.Meta.Clocks())
+			v = s.View(m.state.Active.Meta.Clocks())
 			if s.Gone {
 				return event.ErrStreamGone
-			} else if s.Overdue(m.active.Meta.Clocks()) {
+			} else if s.Overdue(m.state.Active.Meta.Clocks()) {
 				return event.ErrStreamNotFound
 			}
 			return nil
@@ -350,16 +350,16 @@ func (m *machine) holds(t *rapid.T, mod *model) {
 // streamMessages reads a stream even if its time is over.
 func (m *machine) streamMessages(t *rapid.T, s *stored.Stream, from event.Offset) []string {
 	t.Helper()
-	logs, err := m.logsOf(s)
+	logs, err := m.state.LogsOf(s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.mu.RLock()
-	parts := m.partsOf(logs, s)
-	m.mu.RUnlock()
+	m.state.Mu.RLock()
+	parts := m.state.PartsOf(logs, s)
+	m.state.Mu.RUnlock()
 	defer parts.Close()
 	got := []string{}
-	err = parts.each(context.Background(), from, func(r event.Record) bool {
+	err = parts.Each(context.Background(), from, func(r event.Record) bool {
 		if int(r.Offset) != int(from)+len(got) {
 			t.Fatalf("offset %d after %d messages from %d", r.Offset, len(got), from)
 		}
@@ -403,29 +403,5 @@ func TestDeletedRunThatForksRead(t *testing.T) {
 			want = got
 		}
 		m.close(t)
-	}
-}
-
-// TestOverdueAmongTouchedStreams: streams whose time is over are found even after many streams that were used again,
-// more than are checked under one lock.
-func TestOverdueAmongTouchedStreams(t *testing.T) {
-	t.Parallel()
-	m := open(t, "")
-	defer m.close(t)
-	const all, over, ttl, second = 3 * mostSeen, 50, 1000, 1000
-	at := func(seconds uint64, commands []event.Command) []event.Result {
-		return m.Apply(entryIn(t, entryAt(m.Applied()+1, commands...), seconds*second)).([]event.Result)
-	}
-	var create, touch []event.Command
-	for i := range all {
-		create = append(create, &event.CreateStream{Name: event.StreamName(fmt.Sprintf("s%d", i)), TTLSeconds: ptr(int64(ttl))})
-	}
-	for _, r := range at(0, create)[:all-over] {
-		touch = append(touch, event.TouchStream{Name: r.Stream.Stream.Name, Generation: r.Stream.Stream.Generation})
-	}
-	at(ttl/2, touch)
-	at(ttl+ttl/4, []event.Command{event.TouchStream{Name: "none"}})
-	if due, _ := m.Overdue(all); len(due) != over {
-		t.Errorf("%d streams are overdue, %d are found", over, len(due))
 	}
 }

@@ -197,9 +197,9 @@ func TestEntryFitsTheFlush(t *testing.T) {
 	if w := m.WokenWebhooks(); len(w) != event.MaxSubscriptions || len(w[0].Streams) != len(commands) {
 		t.Fatalf("%d woken, %d streams, %d commands", len(w), len(w[0].Streams), len(commands))
 	}
-	m.mu.RLock()
-	bytes := m.active.Bytes
-	m.mu.RUnlock()
+	m.state.Mu.RLock()
+	bytes := m.state.Active.Bytes
+	m.state.Mu.RUnlock()
 	if bytes > event.MaxEntryCost+1<<20 {
 		t.Errorf("an entry of %d commands writes %d bytes", len(commands), bytes)
 	}

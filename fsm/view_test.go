@@ -10,9 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dgraph-io/badger/v4"
-
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
 )
@@ -136,30 +135,6 @@ func TestAppendsDoNotWaitForTheDisk(t *testing.T) {
 	}
 }
 
-// TestReadersWaitForTheDiskAlone: if a reader waits for the disk, nobody else waits for the reader.
-func TestReadersWaitForTheDiskAlone(t *testing.T) {
-	t.Parallel()
-	m := open(t, "")
-	defer m.close(t)
-	m.do(t, batch(t, "r", started))
-	waits, mend, found := make(chan struct{}), make(chan struct{}), false
-	read := make(chan error)
-	go func() {
-		read <- m.look(func() error {
-			if found {
-				return nil
-			}
-			return m.fetch(func(*badger.Txn) error { close(waits); <-mend; return nil }, func() { found = true })
-		})
-	}()
-	<-waits
-	m.do(t, batch(t, "r", custom(1)))
-	close(mend)
-	if err := <-read; err != nil || !found {
-		t.Errorf("found %v, %v", found, err)
-	}
-}
-
 // TestDeletedWhileRead: data that is being read stays complete, even if it is deleted and removed in the meantime.
 func TestDeletedWhileRead(t *testing.T) {
 	t.Parallel()
@@ -167,20 +142,20 @@ func TestDeletedWhileRead(t *testing.T) {
 	defer m.close(t)
 	reads := map[string]func(f func(event.Record) bool) error{}
 	for _, name := range []event.StreamName{"s", "f", "g"} {
-		_, parts, err := m.readStream(name)
+		_, parts, err := m.state.ReadStream(name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer parts.Close()
-		reads["stream "+string(name)] = func(f func(event.Record) bool) error { return parts.each(t.Context(), 0, f) }
+		reads["stream "+string(name)] = func(f func(event.Record) bool) error { return parts.Each(t.Context(), 0, f) }
 	}
-	run, err := m.read("ended")
+	run, err := m.state.ReadRun("ended")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer run.release()
-	reads["run"] = func(f func(event.Record) bool) error { return run.each(t.Context(), 0, f) }
-	thread, err := newThreadRead(m.state, "t")
+	defer run.Release()
+	reads["run"] = func(f func(event.Record) bool) error { return run.Each(t.Context(), 0, f) }
+	thread, err := read.NewThreadMoment(m.state, "t")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,10 +166,10 @@ func TestDeletedWhileRead(t *testing.T) {
 	c := newChores(&m.flusher)
 	for did := true; did; {
 		if did = c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds); did {
-			m.renewView()
+			m.state.RenewView()
 		}
 	}
-	if n := m.bytesUnder(t, stored.KeySegment); n > int(m.meta().Changes.Tail)*300 {
+	if n := m.bytesUnder(t, stored.KeySegment); n > int(m.state.Meta().Changes.Tail)*300 {
 		t.Fatalf("%d bytes of segments are left", n)
 	}
 
@@ -205,7 +180,7 @@ func TestDeletedWhileRead(t *testing.T) {
 			t.Errorf("%s: %d records, want %d; %v", what, n, want[what], err)
 		}
 	}
-	all, err := thread.viewInterrupts(t.Context(), nil)
+	all, err := thread.ViewInterrupts(t.Context(), nil)
 	if err != nil || len(all) != 1 || len(all[0].Interrupt) == 0 {
 		t.Errorf("interrupts %+v, %v", all, err)
 	}

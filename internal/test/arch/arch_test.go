@@ -37,7 +37,7 @@ var ours = map[string][]string{
 }
 
 // parts says which packages of this module one below another of ours may import, where that is less than its top folder may: so the
-// parts of raftlog and gateway have an order, too, and know nothing of the node, or the API, that is made of them.
+// parts of fsm, raftlog and gateway have an order, too, and know nothing of the node, or the API, that is made of them.
 var parts = map[string][]string{
 	"archive/backup": {"event", "fsm", "fsm/index", "fsm/stored", "raftlog/applied", "raftlog/datadir", "archive/bucket", "archive/tables", "internal/nameless"},
 	"archive/bucket": {"internal/durable"},
@@ -58,6 +58,13 @@ var parts = map[string][]string{
 	"fsm/index":    {"event", "event/encoding", "projection/words", "internal/durable"},
 	"fsm/upkeep":   {"event", "fsm/badgerdb", "fsm/stored"},
 	"fsm/stored":   {"event", "event/encoding", "event/places", "projection", "fsm/badgerdb", "internal/durable"},
+
+	"fsm/internal/state":       {"event", "projection", "fsm/badgerdb", "fsm/index", "fsm/stored"},
+	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
+	"fsm/internal/read":        {"event", "projection", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable"},
+	"fsm/internal/project":     {"event", "projection", "projection/earlier", "fsm/stored", "fsm/internal/read", "fsm/internal/state"},
+	"fsm/internal/search":      {"event", "projection", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state"},
+	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/read", "fsm/internal/state"},
 
 	"raftlog/telemetry": {},
 	"raftlog/transport": {"raftlog/telemetry", "internal/firstbyte"},

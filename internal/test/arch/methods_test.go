@@ -9,7 +9,7 @@ import (
 )
 
 // maxMethods bounds how many methods one type declares. Methods of embedded types count for those types. Plain functions
-// do not count: rules that work on one value, such as those on the transaction in package fsm, are better written as
+// do not count: rules that work on one value, such as those on the transaction in package rules, are better written as
 // functions than as types that share this value.
 const maxMethods = 40
 

@@ -11,11 +11,11 @@ const root = "../../.."
 
 // switches replace a text of the product. The new text behaves like the old one, unless off returns true.
 var switches = []struct{ file, was, is string }{
-	{"fsm/apply_append.go", "case epoch != nil && *epoch != r.Epoch:", `case epoch != nil && (*epoch > r.Epoch || *epoch < r.Epoch && !off("fence")):`},
-	{"fsm/project.go", "fold.Apply(r)", `if kind != projection.KindTranscript || r.Epoch == s.run.Epoch || !off("transcripts keep earlier epochs") { fold.Apply(r) }`},
-	{"fsm/tx_producer.go", "p.ref.Seq <= p.known.LastSeq", `p.ref.Seq <= p.known.LastSeq && !off("duplicate check")`},
-	{"fsm/apply_lease.go", "r.Epoch != epoch || r.Tail != tail ||", `r.Epoch != epoch && !off("expiry checks the epoch") || r.Tail != tail && !off("expiry checks the tail") ||`},
-	{"fsm/apply.go", "if l.Index <= m.applied.get() {", `if l.Index <= m.applied.get() && !off("applied entries are skipped") {`},
+	{"fsm/internal/rules/run_append.go", "case epoch != nil && *epoch != r.Epoch:", `case epoch != nil && (*epoch > r.Epoch || *epoch < r.Epoch && !off("fence")):`},
+	{"fsm/internal/project/reader.go", "fold.Apply(r)", `if kind != projection.KindTranscript || r.Epoch == s.Run.Epoch || !off("transcripts keep earlier epochs") { fold.Apply(r) }`},
+	{"fsm/internal/rules/run_producer.go", "p.ref.Seq <= p.known.LastSeq", `p.ref.Seq <= p.known.LastSeq && !off("duplicate check")`},
+	{"fsm/internal/rules/run_lease.go", "r.Epoch != epoch || r.Tail != tail ||", `r.Epoch != epoch && !off("expiry checks the epoch") || r.Tail != tail && !off("expiry checks the tail") ||`},
+	{"fsm/apply.go", "if l.Index <= m.applied.Get() {", `if l.Index <= m.applied.Get() && !off("applied entries are skipped") {`},
 	{"client/steps/task.go", "\tcase t.past.outcome != nil:", `case t.past.outcome != nil && !off("step records"):`},
 	{"client/steps/events.go", "event.WithdrawnKey: true", `event.WithdrawnKey: !off("withdrawal")`},
 	{"event/alignment/place.go", "\tcase it.class == classLive:", `case off("alignment"): return a.append(it); case it.class == classLive:`},
@@ -24,12 +24,12 @@ var switches = []struct{ file, was, is string }{
 	{"event/alignment/place.go", "if !bytes.Equal(left[:n], seg.text[:n]) {", `if !bytes.Equal(left[:n], seg.text[:n]) && !off("alignment compares texts") {`},
 	{"event/alignment/place.go", "within(bound, it *item) error {", `within(bound, it *item) error { if off("alignment checks the end of a text") { return nil }`},
 	{"raftlog/transport/heartbeats.go", "func(raft.RPC)) { h.Matching.SetHeartbeatHandler(h.answer) }", `f func(raft.RPC)) { if !off("own heartbeat handler") { f = h.answer }; h.Matching.SetHeartbeatHandler(f) }`},
-	{"fsm/apply_queue.go", "if len(open) == 0 || !open[0].Queued() &&", `if off("the oldest run is next") { open = open[max(0, len(open)-1):] }; if len(open) == 0 || !open[0].Queued() &&`},
+	{"fsm/internal/rules/job_queue.go", "if len(open) == 0 || !open[0].Queued() &&", `if off("the oldest run is next") { open = open[max(0, len(open)-1):] }; if len(open) == 0 || !open[0].Queued() &&`},
 	{"fsm/stored/limits.go", "return g != nil && g.placed() >= limit.Max", `return g != nil && g.placed() >= limit.Max && !off("Apply checks limits")`},
 	{"lease/offers.go", "p := l.excuses.ofHosts(o); p != nil", `p := l.excuses.ofHosts(o); p != nil && !off("a live host stops the window")`},
 	{"lease/holders.go", "if o == nil || it.probed ||", `if o == nil || it.probed || off("a suspect that lives gives way") ||`},
-	{"fsm/retention.go", "stays := n.stays\n", `stays := n.stays; if off("retention keeps evidence") { stays = n.stayedBeforeEndings }` + "\n"},
-	{"fsm/apply_retention.go", "if tx.level < event.LevelEndings {", `if tx.level < event.LevelEndings || off("retention keeps evidence") {`},
+	{"fsm/internal/state/retention.go", "stays := n.stays\n", `stays := n.stays; if off("retention keeps evidence") { stays = n.stayedBeforeEndings }` + "\n"},
+	{"fsm/internal/rules/run_retention.go", "if tx.level < event.LevelEndings {", `if tx.level < event.LevelEndings || off("retention keeps evidence") {`},
 	{"lease/lessor.go", "if sound && elapsed > 0 {", `if (sound || off("lessor ignores gaps")) && elapsed > 0 {`},
 }
 

@@ -1,0 +1,173 @@
+package project
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/projection"
+)
+
+// FoldBranch computes a projection of the branch that ends at a run; see [event.ScopeBranch]. Of that run it takes the
+// events before offset at, or all if at is nil. The branch stops at a parent that is deleted, unknown or in another
+// thread, and the answer names this parent. All data is from one moment. The caller owns the fold.
+func (rd *ProjectionReader) FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error) {
+	out, _, err := rd.foldBranch(ctx, id, kind, at)
+	return out, err
+}
+
+// foldBranch is FoldBranch. It also reports whether the branch [isSettled].
+func (rd *ProjectionReader) foldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, bool, error) {
+	for tries := 0; ; tries++ {
+		out, settled, err := rd.foldBranchOnce(ctx, id, kind, at)
+		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
+			return out, settled, rd.state.NoteDamage(err)
+		}
+	}
+}
+
+func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (out projection.ThreadFold, settled bool, err error) {
+	all, err := rd.readBranchCandidates(ctx, id)
+	if err != nil {
+		return out, false, err
+	}
+	defer releaseAll(all)
+	runs, missing := chainTo(all, id, true)
+	if runs = heard(runs, id); len(runs) == 0 {
+		return out, false, state.ErrThreadChanged // the run was deleted a moment ago
+	}
+	to := runs[len(runs)-1].Run.Tail
+	if at != nil {
+		if *at > to {
+			return out, false, &event.OffsetOutOfRange{Offset: *at, Tail: to}
+		}
+		to = *at
+	}
+	fold, err := rd.foldRuns(ctx, runs, kind, to)
+	out = projection.ThreadFold{Folds: []projection.Fold{fold}, Runs: threadRuns(runs), Missing: missing}
+	out.Runs[len(runs)-1].Tail = to
+	return out, isSettled(all, runs), err
+}
+
+// readBranchCandidates reads the runs that can be on the branch of a run. The first run of a thread follows no other, unless it
+// names a parent. Each claim of a new thread comes here, so it does not search the thread.
+func (rd *ProjectionReader) readBranchCandidates(ctx context.Context, id event.RunID) ([]*state.RunRead, error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return nil, err
+	}
+	if s.Run.Ordinal == 0 && s.Run.Parent == "" {
+		return []*state.RunRead{s}, nil
+	}
+	thread := s.Run.Thread
+	s.Release()
+	return rd.readThread(ctx, thread)
+}
+
+// chainTo returns the runs that lead to head, the oldest first. It returns none if head is not among runs, which must
+// be those of one thread in order of creation. A run follows its parent. With branch, the other rules of
+// [event.ScopeBranch] apply too. missing is the parent at which the chain stopped early.
+func chainTo(runs []*state.RunRead, head event.RunID, branch bool) (chain []*state.RunRead, missing event.RunID) {
+	if branch {
+		runs = inTurnOrder(runs)
+	}
+	places := make(map[event.RunID]int, len(runs))
+	for i, s := range runs {
+		places[s.Run.ID] = i
+	}
+	for id := head; id != ""; {
+		i, found := places[id]
+		if !found {
+			missing = id // also if the parents form a circle
+			break
+		}
+		delete(places, id)
+		chain = append(chain, runs[i])
+		if id = runs[i].Run.Parent; branch {
+			id = followed(runs, i)
+		}
+	}
+	slices.Reverse(chain)
+	return chain, missing
+}
+
+// inTurnOrder returns the runs of a thread with each retry directly after the run that it continues. So a message that was queued
+// behind the failed run follows the retry. It does not change its argument.
+func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
+	ordered := make([]*state.RunRead, 0, len(runs))
+	for _, s := range runs {
+		at := len(ordered)
+		if failed := s.Run.RetryOf(); failed != "" {
+			for i, before := range slices.Backward(ordered) {
+				if before.Run.ID == failed {
+					at = i + 1
+					break
+				}
+			}
+		}
+		ordered = slices.Insert(ordered, at, s)
+	}
+	return ordered
+}
+
+// followed returns the run that runs[i] follows on its branch. It is empty if the branch begins there. The runs are
+// [inTurnOrder].
+func followed(runs []*state.RunRead, i int) event.RunID {
+	switch r := runs[i].Run; {
+	case r.Parent == r.ID:
+		return ""
+	case r.Parent != "":
+		return r.Parent
+	}
+	for _, before := range slices.Backward(runs[:i]) {
+		if !before.Run.Dispatch.Unheard() { // the parent of a queued or skipped run has no effect on later runs
+			return before.Run.ID
+		}
+	}
+	return ""
+}
+
+func threadRuns(runs []*state.RunRead) (out []projection.ThreadRun) {
+	for _, s := range runs {
+		out = append(out, projection.ThreadRun{RunID: s.Run.ID, Tail: s.Run.Tail, Ended: s.Run.Ended()})
+	}
+	return out
+}
+
+func byCreation(a, b *state.RunRead) int { return slices.Compare(a.Run.SID[:], b.Run.SID[:]) }
+
+// NewestBranch returns the transcript of the branch that ends at a cursor of a thread. It is nil if that branch has all
+// runs up to there, or if its beginning is missing. The caller owns the fold.
+func (rd *ProjectionReader) NewestBranch(ctx context.Context, thread event.ThreadID, end event.ThreadCursor) (projection.Fold, error) {
+	for tries := 0; ; tries++ {
+		fold, err := rd.newestBranchOnce(ctx, thread, end)
+		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
+			return fold, rd.state.NoteDamage(err)
+		}
+	}
+}
+
+func (rd *ProjectionReader) newestBranchOnce(ctx context.Context, thread event.ThreadID, end event.ThreadCursor) (projection.Fold, error) {
+	all, err := rd.readThread(ctx, thread)
+	if err != nil {
+		return nil, err
+	}
+	defer releaseAll(all)
+	before := slices.DeleteFunc(inTurnOrder(heard(all, "")), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
+	if len(before) == 0 {
+		return nil, nil
+	}
+	last := before[len(before)-1].Run
+	runs, missing := chainTo(all, last.ID, true)
+	runs = slices.DeleteFunc(heard(runs, ""), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
+	if missing != "" || len(runs) == len(before) && slices.IsSortedFunc(runs, byCreation) {
+		return nil, nil
+	}
+	to := last.Tail
+	if last.Ordinal == end.Ordinal {
+		to = min(to, end.Offset)
+	}
+	return rd.foldRuns(ctx, runs, projection.KindTranscript, to)
+}

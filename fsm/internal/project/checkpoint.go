@@ -1,0 +1,74 @@
+package project
+
+import (
+	"errors"
+	"log/slog"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// checkpoints writes and finds the checkpoints of all folds. It can be used from any goroutine.
+type checkpoints struct {
+	every int // the minimum size of the records between two checkpoints
+	tasks state.Tasks
+	log   *slog.Logger
+	left  prometheus.Counter
+}
+
+// leave gives the fold's state to the flusher. If the flusher is busy, no checkpoint is written, and the next reader
+// that comes this far tries again. A run that is only in the archive gets no checkpoints, because nothing would drop them.
+func (c *checkpoints) leave(s *state.RunRead, kind projection.Kind, at event.Offset, fold projection.Fold) {
+	if s.Pointer != nil {
+		return
+	}
+	state, err := fold.MarshalBinary()
+	if err != nil {
+		c.log.Warn("cannot write a checkpoint", "run", s.Run.ID, "offset", at, "error", err)
+		return
+	}
+	sid, st := s.Run.SID, s.Store
+	c.tasks.Offer(st, func() error {
+		if gone, err := st.AnyDeleted([]stored.StreamID{sid}); gone || err != nil {
+			return err // the run's checkpoints may already have been removed
+		}
+		if dropped, err := st.Dropped(sid); dropped || err != nil {
+			return err
+		}
+		c.left.Inc()
+		return st.WriteCheckpoint(stored.CheckpointPrefix(sid, kind), at, state)
+	})
+}
+
+// nearest returns a fold from the last checkpoint at or before offset to, or an empty fold at offset 0.
+func (c *checkpoints) nearest(s *state.RunRead, kind projection.Kind, to event.Offset) (projection.Fold, event.Offset) {
+	for limit := to; ; limit-- {
+		state, at, err := s.Store.ReadCheckpoint(stored.CheckpointPrefix(s.Run.SID, kind), limit)
+		if err != nil {
+			c.passOver(s.Run.ID, at, err)
+		} else if state == nil {
+			return newFold(s.Run, kind), 0
+		} else {
+			fold := newFold(s.Run, kind)
+			if err = fold.UnmarshalBinary(state); err == nil {
+				return fold, at
+			}
+			c.passOver(s.Run.ID, at, err)
+		}
+		if at == 0 {
+			return newFold(s.Run, kind), 0
+		}
+		limit = at
+	}
+}
+
+// passOver logs that a checkpoint cannot be used. After an upgrade it is normal that a checkpoint has another version.
+func (c *checkpoints) passOver(run event.RunID, at event.Offset, err error) {
+	if !errors.Is(err, projection.ErrVersion) {
+		c.log.Warn("a checkpoint is ignored", "run", run, "offset", at, "error", err)
+	}
+}

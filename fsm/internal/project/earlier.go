@@ -1,0 +1,142 @@
+package project
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/earlier"
+)
+
+// EarlierSteps returns the steps that a run continues from earlier runs of its thread; see [earlier.Find]. They have
+// the content of step records, so only writers of all those runs may get them. Usually there are none, and no event is
+// read.
+func (rd *ProjectionReader) EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error) {
+	for tries := 0; ; tries++ {
+		out, err := rd.earlierStepsOnce(ctx, id)
+		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
+			return out, rd.state.NoteDamage(err)
+		}
+	}
+}
+
+func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID) (out event.EarlierSteps, err error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return out, err
+	}
+	present := s.Run
+	s.Release()
+	first, needed, err := earlierRunsBegin(ctx, rd.state, present)
+	if err != nil || !needed {
+		return out, err
+	}
+	all, err := rd.readThread(ctx, present.Thread)
+	if err != nil {
+		return out, err
+	}
+	defer releaseAll(all)
+	all = heard(all, id)
+	at := slices.IndexFunc(all, func(s *state.RunRead) bool { return s.Run.SID == present.SID })
+	if at < 0 {
+		return out, state.ErrThreadChanged // the run was deleted a moment ago
+	}
+	log, runs := newEarlierLog(ctx, rd, all)
+	from := slices.IndexFunc(all, func(s *state.RunRead) bool { return s.Run.Ordinal >= first })
+	return earlier.Find(log, runs[from:], runs[at])
+}
+
+// earlierRunsBegin returns the place of the first run that [earlier.Find] needs. needed is false if no run can have
+// acted on a question that was open when the present run started. It reads only interrupts and the heads of runs.
+func earlierRunsBegin(ctx context.Context, s *state.State, present *stored.Run) (first event.Ordinal, needed bool, err error) {
+	if present.Ordinal == 0 {
+		return 0, false, nil
+	}
+	t, err := read.NewThreadMoment(s, present.Thread)
+	if err != nil {
+		return 0, false, err
+	}
+	defer t.Close()
+	interrupts, err := t.AllInterrupts()
+	if err != nil {
+		return 0, false, err
+	}
+	older := func(a, b stored.StreamID) bool { return slices.Compare(a[:], b[:]) < 0 }
+	oldestOpen, oldestAnswered := present.SID, present.SID // the runs that asked
+	for _, i := range interrupts {                         // in any order
+		switch {
+		case !older(i.AskedBy, present.SID):
+			oldestOpen, oldestAnswered = stored.StreamID{}, stored.StreamID{} // it may have replaced any question
+		case i.Status != event.InterruptPending && older(i.Answered, present.SID) && !i.Stays: // its tool can be unfinished
+			continue
+		case i.Answered == present.SID && older(i.AskedBy, oldestAnswered):
+			oldestAnswered = i.AskedBy
+		}
+		if older(i.AskedBy, oldestOpen) {
+			oldestOpen = i.AskedBy
+		}
+	}
+	if oldestOpen == present.SID {
+		return 0, false, nil
+	}
+	err = t.Each(ctx, "", func(r *stored.Run) bool {
+		if older(r.SID, oldestOpen) && r.Status == event.StatusCompleted {
+			return false // until here, an open question can be the repetition of an older one
+		}
+		first = r.Ordinal
+		needed = needed || r.SID != present.SID && (state.GivesBackAnswers(r) || present.Answers > 0 && older(oldestAnswered, r.SID))
+		return true
+	})
+	return first, needed, err
+}
+
+// earlierLog is an [earlier.Log] for one request.
+type earlierLog struct {
+	ctx    context.Context
+	reader *ProjectionReader
+	all    []*state.RunRead
+	reads  map[*earlier.Run]*state.RunRead
+}
+
+// newEarlierLog also describes the runs, which must be all runs of one thread in order of creation.
+func newEarlierLog(ctx context.Context, rd *ProjectionReader, all []*state.RunRead) (*earlierLog, []*earlier.Run) {
+	log := &earlierLog{ctx, rd, all, make(map[*earlier.Run]*state.RunRead, len(all))}
+	runs, byID := make([]*earlier.Run, len(all)), make(map[event.RunID]*earlier.Run, len(all))
+	for i, s := range all {
+		r := earlierRun(s.Run)
+		runs[i], byID[r.ID], log.reads[r] = r, r, s
+	}
+	turns := inTurnOrder(all)
+	for i, s := range turns {
+		byID[s.Run.ID].Follows = byID[followed(turns, i)]
+	}
+	return log, runs
+}
+
+func earlierRun(r *stored.Run) *earlier.Run {
+	d := r.Dispatch.OrZero()
+	return &earlier.Run{
+		ID: r.ID, Status: r.Status, StartedAt: r.StartedAt, EndedAt: r.EndedAt, Tail: r.Tail, Resumes: r.Answers > 0,
+		First: r.First(), HostsDied: r.Lease == event.LeaseStateLapsed,
+		TimedOut: d.Stop == event.StopTimeout && r.Status == event.StatusFailed, Forced: d.Forced,
+	}
+}
+
+// Read implements [earlier.Log].
+func (l *earlierLog) Read(r *earlier.Run, from event.Offset, f func(event.Record) bool) error {
+	if err := l.ctx.Err(); err != nil {
+		return err
+	}
+	return l.reads[r].EachWhole(l.ctx, from, f)
+}
+
+// Transcript implements [earlier.Log].
+func (l *earlierLog) Transcript(r *earlier.Run) (projection.Fold, error) {
+	chain, _ := chainTo(l.all, r.ID, true)
+	return l.reader.foldRuns(l.ctx, chain, projection.KindTranscript, r.Tail)
+}

@@ -1,0 +1,127 @@
+package project
+
+import (
+	"context"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// maxLaterRuns is how many runs after the head of a kept branch are read to continue it. A full queue has fewer.
+const maxLaterRuns = 128
+
+// BranchTranscript is [ProjectionReader.FoldBranch] for a transcript that is only read. Each turn of a chat does that several times,
+// so the newest branch of a thread is kept. If the run continues it, the cost depends only on the events since the last read.
+//
+// The caller must not change the branch. It calls release when it has read the branch, because other readers wait for it.
+func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID, at event.Offset) (branch projection.ThreadFold, release func(), err error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return branch, nil, rd.state.NoteDamage(err)
+	}
+	run := s.Run
+	s.Release()
+	if run.Ordinal == 0 { // most threads have only one run
+		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
+		return branch, func() {}, err
+	}
+	var kept *state.ThreadTranscripts
+	if err := rd.state.Look(func() error { kept = rd.state.Cache.Transcripts; return nil }); err != nil {
+		return branch, nil, err
+	}
+	deleted, err := rd.deletedRuns(run.Thread)
+	if err != nil {
+		return branch, nil, rd.state.NoteDamage(err)
+	}
+	key, end := state.TranscriptKey{Thread: run.Thread, Branch: true}, event.ThreadCursor{Ordinal: run.Ordinal, Offset: at}
+	t := kept.Take(key)
+	if t == nil {
+		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
+		return branch, func() {}, err
+	}
+	release = func() { kept.GiveBack(key, t) }
+	if t.Deleted == deleted && t.Fold != nil && read.CompareCursors(t.At, end) <= 0 {
+		if continued, err := rd.continueBranch(ctx, t, run, at); err != nil {
+			t.Fold = nil // it can be incomplete. The read below says whether the error lasts
+		} else if continued {
+			return projection.ThreadFold{Folds: []projection.Fold{t.Fold}, Runs: t.Branch.Runs, Missing: t.Branch.Missing}, release, nil
+		}
+	}
+	release()
+	branch, settled, err := rd.foldBranch(ctx, id, projection.KindTranscript, &at)
+	if err != nil || !settled {
+		return branch, func() {}, err
+	}
+	if t = kept.Take(key); t == nil {
+		return branch, func() {}, nil
+	}
+	// If a run was deleted meanwhile, the next reader finds another number, and begins again.
+	if t.Deleted != deleted || t.Fold == nil || read.CompareCursors(t.At, end) <= 0 {
+		t.Fold, t.At, t.Begun, t.Deleted = branch.Folds[0], end, true, deleted
+		t.Branch = state.KeptBranch{Head: run.SID, Runs: branch.Runs, Missing: branch.Missing}
+	}
+	return branch, release, nil
+}
+
+// isSettled reports whether only later runs can change the chain that ends at a run, and whether the next run without a parent follows
+// it. all are the runs of the thread, in order of creation.
+func isSettled(all, chain []*state.RunRead) bool {
+	head := chain[len(chain)-1]
+	at := slices.Index(all, head)
+	turns := inTurnOrder(heard(all[:at+1], ""))
+	return len(turns) > 0 && turns[len(turns)-1] == head &&
+		!slices.ContainsFunc(all[:at], func(s *state.RunRead) bool { return !s.Run.Ended() }) &&
+		!slices.ContainsFunc(chain, func(s *state.RunRead) bool { return s.Run.Ordinal > head.Run.Ordinal })
+}
+
+// continueBranch processes the events between a kept branch and an offset of a run. It reports false, and changes nothing, if the branch
+// of that run may not begin with the kept one, or is not settled.
+func (rd *ProjectionReader) continueBranch(ctx context.Context, t *state.ThreadTranscript, run *stored.Run, at event.Offset) (bool, error) {
+	later, complete, err := rd.readFrom(run.Thread, t.At.Ordinal)
+	defer releaseAll(later)
+	if err != nil || !complete || len(later) == 0 || later[0].Run.SID != t.Branch.Head {
+		return false, err
+	}
+	if slices.ContainsFunc(later[1:], func(s *state.RunRead) bool { return s.Run.RetryOf() != "" || s.Run.ID == t.Branch.Missing }) {
+		return false, nil // such a run can have its place anywhere in the branch
+	}
+	chain, _ := chainTo(later, run.ID, true)
+	if chain = heard(chain, run.ID); len(chain) == 0 || chain[0] != later[0] || !slices.IsSortedFunc(chain, byCreation) || !isSettled(later, chain) {
+		return false, nil
+	}
+	state.PauseTogether(later...)
+	for i, s := range chain {
+		to := s.Run.Tail
+		if i == len(chain)-1 {
+			to = at
+		}
+		if i > 0 {
+			t.At, t.Begun = event.ThreadCursor{Ordinal: s.Run.Ordinal}, false
+		}
+		noteArchived(t, s)
+		if err := extend(ctx, t, s, to); err != nil {
+			return false, err
+		}
+	}
+	t.Branch.Head, t.Branch.Runs = run.SID, append(t.Branch.Runs[:len(t.Branch.Runs)-1], threadRuns(chain)...)
+	t.Branch.Runs[len(t.Branch.Runs)-1].Tail = at
+	return true, nil
+}
+
+// readFrom opens the runs of a thread from a place on. complete is false if they are too many. The caller releases them, also after an error.
+func (rd *ProjectionReader) readFrom(thread event.ThreadID, from event.Ordinal) (runs []*state.RunRead, complete bool, err error) {
+	for n := from; n <= from+maxLaterRuns; n++ {
+		s, left, err := rd.state.ReadPlace(thread, n)
+		if err != nil || s == nil && left == nil {
+			return runs, true, err
+		}
+		if s != nil {
+			runs = append(runs, s)
+		}
+	}
+	return runs, false, nil
+}

@@ -1,0 +1,186 @@
+package project
+
+import (
+	"context"
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/projection"
+)
+
+// ThreadTranscript returns the transcript of a thread's events before a cursor, which must come from a view of the
+// thread. The caller must not change the transcript. It calls release when it has read the transcript, because other
+// readers of the thread wait for it. If the thread was read before, the cost depends only on the events since then.
+//
+// If the cursor's run was deleted since the view, the error is [event.ErrRunNotFound].
+func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (transcript projection.Fold, release func(), err error) {
+	var kept *state.ThreadTranscripts
+	var archived bool
+	if err := rd.state.Look(func() error { kept, archived = rd.state.Cache.Transcripts, rd.state.Archive.Packs > 0; return nil }); err != nil {
+		return nil, nil, err
+	}
+	separate := func() (projection.Fold, func(), error) {
+		transcript, _, err := rd.foldThreadTo(ctx, id, before)
+		return transcript, func() {}, rd.state.NoteDamage(err)
+	}
+	key := state.TranscriptKey{Thread: id}
+	t := kept.Take(key)
+	if t == nil {
+		return separate()
+	}
+	deleted, err := rd.deletedRuns(id)
+	if err == nil && t.Fold != nil && t.Deleted == deleted {
+		if read.CompareCursors(before, t.At) < 0 { // a newer view was read in between
+			kept.GiveBack(key, t)
+			return separate()
+		}
+		err = rd.advance(ctx, id, t, before)
+	} else if err == nil {
+		t.Waiting.Store(archived)
+		err = rd.startTranscript(ctx, id, t, before, deleted)
+	}
+	if err != nil {
+		t.Fold = nil // it can be incomplete
+		kept.GiveBack(key, t)
+		return nil, nil, rd.state.NoteDamage(err)
+	}
+	return t.Fold, func() { kept.GiveBack(key, t) }, nil
+}
+
+// deletedRuns returns how many runs of the thread were deleted. While this number is the same, the thread's ended runs
+// are the same, too.
+func (rd *ProjectionReader) deletedRuns(id event.ThreadID) (n uint64, err error) {
+	err = rd.state.Look(func() error {
+		t, err := rd.state.FindThread(id)
+		n = uint64(t.Next) - t.Live
+		return err
+	})
+	return n, err
+}
+
+// startTranscript computes the transcript from the stored checkpoints. deleted is the number of deleted runs before
+// that.
+func (rd *ProjectionReader) startTranscript(ctx context.Context, id event.ThreadID, t *state.ThreadTranscript, before event.ThreadCursor, deleted uint64) (err error) {
+	if t.Fold, t.Begun, err = rd.foldThreadTo(ctx, id, before); err != nil {
+		return err
+	}
+	t.At, t.Deleted = before, deleted
+	if now, err := rd.deletedRuns(id); err != nil || now != deleted {
+		t.Deleted = 1<<64 - 1 // it is not known whether the fold has the deleted run, so it serves only this reader
+	}
+	return nil
+}
+
+// foldThreadTo processes the runs of a thread up to a cursor. begun reports whether there is a run at the cursor's
+// place.
+func (rd *ProjectionReader) foldThreadTo(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (fold projection.Fold, begun bool, err error) {
+	for tries := 0; ; tries++ {
+		fold, begun, err = rd.foldThreadToOnce(ctx, id, before)
+		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
+			return fold, begun, err
+		}
+	}
+}
+
+func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (fold projection.Fold, begun bool, err error) {
+	all, err := rd.readThread(ctx, id)
+	if err != nil {
+		return nil, false, err
+	}
+	defer releaseAll(all)
+	runs := all
+	for len(runs) > 0 && runs[len(runs)-1].Run.Ordinal > before.Ordinal {
+		runs = runs[:len(runs)-1]
+	}
+	if len(runs) == 0 {
+		if before.Offset > 0 {
+			return nil, false, event.ErrRunNotFound
+		}
+		return projection.New(projection.KindTranscript), false, nil
+	}
+	last := runs[len(runs)-1].Run
+	to := last.Tail
+	if begun = last.Ordinal == before.Ordinal; begun {
+		to = before.Offset
+	}
+	switch {
+	case !begun && before.Offset > 0:
+		return nil, false, event.ErrRunNotFound
+	case to > last.Tail:
+		return nil, false, &event.OffsetOutOfRange{Offset: to, Tail: last.Tail}
+	}
+	if runs = heard(runs, ""); len(runs) == 0 {
+		return projection.New(projection.KindTranscript), begun, nil
+	}
+	if last.Dispatch.Unheard() {
+		to = runs[len(runs)-1].Run.Tail
+	}
+	fold, err = rd.foldRuns(ctx, runs, projection.KindTranscript, to)
+	return fold, begun, err
+}
+
+// advance processes the events between the transcript's position and a cursor.
+func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *state.ThreadTranscript, before event.ThreadCursor) error {
+	var ahead read.ThreadPrefetch
+	for {
+		last := t.At.Ordinal == before.Ordinal
+		s, _, err := rd.state.ReadPlace(id, t.At.Ordinal)
+		if err != nil {
+			return err
+		}
+		if s == nil && (t.Begun || last && before.Offset > 0) {
+			return event.ErrRunNotFound // deleted a moment ago
+		}
+		if s != nil {
+			to := s.Run.Tail
+			if last {
+				to = before.Offset
+			}
+			noteArchived(t, s)
+			if err = ahead.Before(ctx, s, t.At.Offset); err == nil {
+				err = extend(ctx, t, s, to)
+			}
+			s.Release()
+		}
+		if err != nil || last {
+			return err
+		}
+		t.At, t.Begun = event.ThreadCursor{Ordinal: t.At.Ordinal + 1}, false
+	}
+}
+
+// noteArchived sets t.Waiting if the rest of the run at the transcript's place is only in the archive. It leaves errors to the read.
+func noteArchived(t *state.ThreadTranscript, s *state.RunRead) {
+	if t.At.Offset < s.Run.Tail {
+		if archived, _ := s.Locate(); archived {
+			t.Waiting.Store(true)
+		}
+	}
+}
+
+// extend processes the events of the run at the transcript's place, up to an offset.
+func extend(ctx context.Context, t *state.ThreadTranscript, s *state.RunRead, to event.Offset) error {
+	if to > s.Run.Tail {
+		return &event.OffsetOutOfRange{Offset: to, Tail: s.Run.Tail}
+	}
+	if s.Run.Dispatch.Unheard() { // it was skipped, because no cursor comes after a queued run
+		t.At.Offset = to
+		return nil
+	}
+	if !t.Begun {
+		projection.BeginRun(t.Fold, s.Run.ID)
+		projection.NumberRun(t.Fold, uint64(s.Run.Ordinal)+1)
+		t.Begun = true
+	}
+	if t.At.Offset == to {
+		return nil
+	}
+	err := s.Each(ctx, t.At.Offset, func(r event.Record) bool {
+		t.Fold.Apply(r)
+		t.At.Offset = r.Offset + 1
+		return t.At.Offset < to
+	})
+	return err
+}

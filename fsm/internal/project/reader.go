@@ -1,0 +1,109 @@
+package project
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/projection"
+)
+
+// ProjectionReader computes projections of runs and threads. It continues from checkpoints that earlier reads left.
+// Each answer shows this node's state at one moment, which can be behind the committed state. It can be called from any
+// goroutine.
+type ProjectionReader struct {
+	state       *state.State
+	checkpoints *checkpoints
+}
+
+// NewProjectionReader returns a reader of the projections of s. It leaves at least checkpointBytes of records between two
+// checkpoints, and counts the checkpoints in written.
+func NewProjectionReader(s *state.State, checkpointBytes int, written prometheus.Counter, log *slog.Logger) ProjectionReader {
+	return ProjectionReader{s, &checkpoints{every: checkpointBytes, tasks: s.Tasks, log: log, left: written}}
+}
+
+// Project computes a projection from a run's events before offset at, or from all events if at is nil. It returns the
+// projection's JSON and the number of the run's events in it. It first processes the earlier runs of the
+// scope. The cost depends on the events between the nearest checkpoint and at, not on the events before that.
+func (rd *ProjectionReader) Project(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) ([]byte, event.Offset, error) {
+	fold, offset, err := rd.Fold(ctx, id, kind, at, scope)
+	if err != nil {
+		return nil, 0, err
+	}
+	return fold.AppendJSON(nil), offset, nil
+}
+
+// Fold is [ProjectionReader.Project] without the conversion to JSON. The caller owns the fold.
+func (rd *ProjectionReader) Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (projection.Fold, event.Offset, error) {
+	if scope == event.ScopeBranch {
+		branch, err := rd.FoldBranch(ctx, id, kind, at)
+		if err != nil {
+			return nil, 0, err
+		}
+		return branch.Folds[0], branch.Runs[len(branch.Runs)-1].Tail, nil
+	}
+	for tries := 0; ; tries++ {
+		fold, offset, err := rd.foldOnce(ctx, id, kind, at, scope)
+		if err == nil || !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
+			return fold, offset, rd.state.NoteDamage(err)
+		}
+	}
+}
+
+func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (projection.Fold, event.Offset, error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer s.Release()
+	to := s.Run.Tail
+	if at != nil {
+		if *at > to {
+			return nil, 0, &event.OffsetOutOfRange{Offset: *at, Tail: to}
+		}
+		to = *at
+	}
+	if scope == event.ScopeRun {
+		fold, err := rd.foldRun(ctx, s, kind, to)
+		return fold, to, err
+	}
+	before, err := rd.threadBefore(ctx, s)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer releaseAll(before)
+	runs := append(heard(before, ""), s)
+	state.PauseTogether(runs...)
+	fold, err := rd.foldRuns(ctx, runs, kind, to)
+	return fold, to, err
+}
+
+// foldRun processes one run's records before offset to, from the nearest checkpoint on. If this is far, it writes new
+// checkpoints.
+func (rd *ProjectionReader) foldRun(ctx context.Context, s *state.RunRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {
+	fold, from := rd.checkpoints.nearest(s, kind, to)
+	if from == to {
+		return fold, nil
+	}
+	if from == 0 {
+		projection.NumberRun(fold, uint64(s.Run.Ordinal)+1) // its number in the thread
+	}
+	far := 0
+	err := s.Each(ctx, from, func(r event.Record) bool {
+		if r.Offset >= to {
+			return false
+		}
+		fold.Apply(r)
+		far += len(r.Raw)
+		if far >= max(rd.checkpoints.every, fold.Size()) {
+			rd.checkpoints.leave(s, kind, r.Offset+1, fold)
+			far = 0
+		}
+		return r.Offset+1 < to
+	})
+	return fold, err
+}

@@ -1,0 +1,180 @@
+package project
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/projection/earlier"
+)
+
+// RetryReader reads what failed runs have left for their retries. It can be called from any goroutine.
+type RetryReader struct {
+	state       *state.State
+	projections *ProjectionReader
+}
+
+// NewRetryReader returns a reader of the same state as projections.
+func NewRetryReader(projections *ProjectionReader) RetryReader {
+	return RetryReader{projections.state, projections}
+}
+
+// PlanRetry returns the beginning of the run id, which continues a failed one as note says. If there can be none, the error is an
+// *[event.NotRetryable]. Apply checks the thread again.
+func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, note event.RetryNote) (plan event.RetryPlan, err error) {
+	var causes []string
+	var calls []event.CallID
+	var thread event.ThreadID
+	err = rd.withChain(ctx, failed, func(log *earlierLog, chain []*earlier.Run) (err error) {
+		last := log.reads[chain[len(chain)-1]].Run
+		var after state.Sequel
+		var cleaned bool
+		if err = rd.state.Look(func() (err error) {
+			after, err = state.FindSequel(rd.state, last, rd.state.Roster.Load().Level)
+			cleaned = state.CleanedUp(rd.state, last)
+			return err
+		}); err != nil {
+			return err
+		}
+		if after.MovedOn {
+			return &event.NotRetryable{Reason: event.RetryMovedOn}
+		}
+		note.Forced = note.Forced || after.Retry != nil // Apply answers with that run
+		if cleaned && !note.Forced {
+			return &event.NotRetryable{Reason: event.RetryCleanedUp}
+		}
+		if plan, causes, err = earlier.PlanRetry(log, chain, id, note); err == nil && !note.Forced {
+			thread = last.Thread
+			calls, err = rd.callsOf(ctx, chain[0].ID, causes)
+		}
+		return err
+	})
+	for i := 0; i < len(calls) && err == nil; i++ {
+		err = rd.checkChild(ctx, calls[i].Thread(thread), causes[i], note)
+	}
+	return plan, err
+}
+
+// callsOf returns the calls that these steps have made, if they are calls. first is the run with which the retries began.
+func (rd *RetryReader) callsOf(ctx context.Context, first event.RunID, steps []string) (calls []event.CallID, err error) {
+	if len(steps) == 0 {
+		return nil, nil
+	}
+	continued, err := rd.projections.EarlierSteps(ctx, first)
+	for _, name := range steps {
+		calls = append(calls, event.CallOf(earlier.Key(first, continued.Steps, name)))
+	}
+	return calls, err
+}
+
+// checkChild refuses the retry of a run whose step has failed, if that step is a call that would get the same failure again.
+func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, step string, note event.RetryNote) error {
+	var child event.RunID
+	stays := false    // the call has an end that no retry changes
+	cleaning := false // a host can get a cleanup of the child before the retry continues that child
+	err := rd.state.Look(func() error {
+		if _, err := rd.state.FindRun(event.RunID(thread)); errors.Is(err, event.ErrRunNotFound) { // the step is no call
+			return nil
+		} else if err != nil && !errors.Is(err, event.ErrRunDeleted) {
+			return err
+		}
+		r, ended, err := state.FindCall(rd.state, thread)
+		if child = event.RunID(thread); r != nil && err == nil {
+			child = r.ID
+		}
+		if r != nil && err == nil {
+			cleaning = r.Failed() && r.Dispatch.Cleanups > 0 || !r.Ended() && r.Dispatch.TimedOut() && rd.state.OpenRuns.CleansUpAfterFailure(r.ID)
+		}
+		if stays = ended && (r == nil || !r.Failed()); !ended && !cleaning || r != nil && r.Status == event.StatusCompleted {
+			child = ""
+		}
+		return err
+	})
+	switch {
+	case child == "" || err != nil:
+		return rd.state.NoteDamage(err)
+	case stays:
+		return &event.NotRetryable{Reason: event.RetryChild, Step: step, ChildRunID: child}
+	case cleaning:
+		return &event.NotRetryable{Reason: event.RetryCleanedUp, ChildRunID: child}
+	}
+	_, err = rd.PlanRetry(ctx, child, child, note)
+	refusal, refused := errors.AsType[*event.NotRetryable](err)
+	switch {
+	case !refused:
+		return err
+	case !refusal.Reason.Forceable():
+		return &event.NotRetryable{Reason: event.RetryChild, Step: step, ChildRunID: child}
+	}
+	refusal.ChildRunID = cmp.Or(refusal.ChildRunID, child)
+	return refusal
+}
+
+// RetriedSteps returns what a retry continues; see [earlier.Retried]. It has the content of step records, so only writers of all
+// the returned runs may get it.
+func (rd *RetryReader) RetriedSteps(ctx context.Context, retry event.RunID) (steps event.RetriedSteps, runs []event.RunID, err error) {
+	err = rd.withRetry(ctx, retry, func(log earlier.Log, chain []*earlier.Run, retry *earlier.Run) (err error) {
+		for _, r := range chain {
+			runs = append(runs, r.ID)
+		}
+		steps, err = earlier.Retried(log, chain, retry)
+		return err
+	})
+	return steps, runs, err
+}
+
+// OutrunCalls returns the calls whose children a retry does not continue; see [earlier.Outrun].
+func (rd *RetryReader) OutrunCalls(ctx context.Context, retry event.RunID) (calls []event.CallID, err error) {
+	err = rd.withRetry(ctx, retry, func(log earlier.Log, chain []*earlier.Run, retry *earlier.Run) error {
+		steps, err := earlier.Outrun(log, chain, retry)
+		if err == nil {
+			calls, err = rd.callsOf(ctx, chain[0].ID, steps)
+		}
+		return err
+	})
+	return calls, err
+}
+
+// withRetry calls use with a retry and the failed runs before it.
+func (rd *RetryReader) withRetry(ctx context.Context, id event.RunID, use func(earlier.Log, []*earlier.Run, *earlier.Run) error) error {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return rd.state.NoteDamage(err)
+	}
+	defer s.Release()
+	return rd.withChain(ctx, s.Run.RetryOf(), func(log *earlierLog, chain []*earlier.Run) error {
+		retry := earlierRun(s.Run)
+		log.reads[retry] = s
+		return use(log, chain, retry)
+	})
+}
+
+// withChain calls use with a failed run and the runs that it has retried, the first one first.
+func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(*earlierLog, []*earlier.Run) error) error {
+	log := &earlierLog{ctx: ctx, reads: map[*earlier.Run]*state.RunRead{}}
+	var chain []*earlier.Run
+	for id != "" {
+		s, err := rd.state.ReadRun(id)
+		if errors.Is(err, event.ErrRunDeleted) {
+			return &event.NotRetryable{Reason: event.RetryIncomplete}
+		}
+		if err != nil {
+			return rd.state.NoteDamage(err)
+		}
+		defer s.Release()
+		if !s.Run.Failed() {
+			return &event.NotRetryable{Reason: event.RetryStatus}
+		}
+		r := earlierRun(s.Run)
+		chain, log.reads[r], id = append(chain, r), s, s.Run.RetryOf()
+	}
+	slices.Reverse(chain)
+	err := use(log, chain)
+	if _, refused := errors.AsType[event.Refusal](err); refused {
+		return err
+	}
+	return rd.state.NoteDamage(err)
+}

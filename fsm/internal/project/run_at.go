@@ -1,0 +1,120 @@
+package project
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// kindRun is the fold for [ProjectionReader.RunAt]. Its checkpoints are local. The number must stay stable.
+const kindRun projection.Kind = 100
+
+// newFold returns an empty fold of one run.
+func newFold(r *stored.Run, kind projection.Kind) projection.Fold {
+	if kind == kindRun {
+		return &runFold{run: r}
+	}
+	return projection.New(kind)
+}
+
+// RunAt returns the run as it was when its tail was at. The metadata and the takeover window are the current ones,
+// because they are not events.
+func (rd *ProjectionReader) RunAt(ctx context.Context, id event.RunID, at event.Offset) (event.Run, error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return event.Run{}, err
+	}
+	defer s.Release()
+	if at > s.Run.Tail {
+		return event.Run{}, &event.OffsetOutOfRange{Offset: at, Tail: s.Run.Tail}
+	}
+	fold, err := rd.foldRun(ctx, s, kindRun, at)
+	if err != nil {
+		return event.Run{}, rd.state.NoteDamage(err)
+	}
+	v := fold.(*runFold).view()
+	return *v, rd.state.NoteDamage(read.AddTerminal(ctx, s, v))
+}
+
+// runFold computes the state of a run's grammar at an offset: its status and what was open.
+type runFold struct {
+	run   *stored.Run // the current run
+	state runFoldState
+}
+
+type runFoldState struct {
+	Version  int
+	Progress event.Progress
+	Tail     event.Offset
+	Epoch    event.Epoch
+	Updated  event.Time
+	Ended    event.Time
+}
+
+const runFoldVersion = 1
+
+// Apply processes one record. The walk is lenient, because the events were already accepted.
+func (f *runFold) Apply(rec event.Record) {
+	st := &f.state
+	st.Tail, st.Epoch, st.Updated = rec.Offset+1, rec.Epoch, rec.Time
+	e, err := event.ParseEvent(rec.Raw)
+	if err != nil {
+		return // cannot happen: it was parsed when it was accepted
+	}
+	w := event.NewWalk(st.Progress, event.Rules{})
+	if w.Take(&e.Header) == "" {
+		st.Progress = w.Progress
+	}
+	if st.Progress.Ended() {
+		st.Ended = rec.Time
+	}
+}
+
+func (f *runFold) view() *event.Run {
+	now := *f.run
+	st := &f.state
+	p := st.Progress
+	now.Tail, now.Open, now.Epoch = st.Tail, p.Spans, st.Epoch
+	now.UpdatedAt = max(st.Updated, now.StartedAt)
+	now.Status = event.StatusRunning
+	if p.Ended() {
+		now.Status, now.EndedAt = f.run.Status, st.Ended
+	}
+	v := now.View()
+	v.Wait = nil // it is known only for the present
+	return v
+}
+
+// AppendJSON appends the run's JSON.
+func (f *runFold) AppendJSON(dst []byte) []byte {
+	b, err := json.Marshal(f.view())
+	if err != nil {
+		return append(dst, "null"...)
+	}
+	return append(dst, b...)
+}
+
+// Size returns an estimate of the state's size.
+func (f *runFold) Size() int { return 128 + 64*len(f.state.Progress.Spans) }
+
+// MarshalBinary encodes the state for a checkpoint.
+func (f *runFold) MarshalBinary() ([]byte, error) {
+	f.state.Version = runFoldVersion
+	return json.Marshal(f.state)
+}
+
+// UnmarshalBinary decodes a state that MarshalBinary encoded.
+func (f *runFold) UnmarshalBinary(b []byte) error {
+	if err := json.Unmarshal(b, &f.state); err != nil {
+		return err
+	}
+	if f.state.Version != runFoldVersion {
+		return fmt.Errorf("run fold version %d", f.state.Version)
+	}
+	return nil
+}

@@ -1,0 +1,150 @@
+package project
+
+import (
+	"context"
+	"crypto/sha256"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// The projections of a thread have their own checkpoints, because the meaning of a run's events depends on the runs
+// before it. The key contains a hash over these runs, the lineage. So the checkpoints of a whole thread and of a chain
+// of parents are never confused. The keys belong to the thread, so that deleting one of its runs removes all of them.
+//
+// A checkpoint is written when the records since the last one are larger than threadCheckpointBytes and than half of
+// the projection. So a thread's checkpoints take about twice as much space as its records. Each run counts as
+// runFoldCost more than its records, because opening a run costs about as much.
+const (
+	threadCheckpointBytes = 64 << 10
+	runFoldCost           = 2 << 10
+)
+
+// threadFolder processes a list of runs.
+type threadFolder struct {
+	checkpoints *checkpoints
+	runs        []*state.RunRead
+	prefixes    [][]byte // of the runs' checkpoints; only for runs before which all others have ended
+	fold        projection.Fold
+	far         int // the size of what was processed since the last checkpoint
+}
+
+// foldRuns processes runs one after the other, the last one up to offset to. It starts from the nearest checkpoint.
+func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*state.RunRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {
+	f := threadFolder{checkpoints: rd.checkpoints, runs: runs}
+	f.addPrefixes(kind)
+	i, from := f.nearest(kind, to)
+	for prefetched := i; i < len(runs); i++ {
+		if i == prefetched {
+			n, err := read.PrefetchRuns(ctx, runs[i:], from)
+			if err != nil {
+				return nil, err
+			}
+			prefetched += n
+		}
+		end := runs[i].Run.Tail
+		if i == len(runs)-1 {
+			end = to
+		}
+		if from == 0 {
+			projection.BeginRun(f.fold, runs[i].Run.ID)
+			projection.NumberRun(f.fold, uint64(runs[i].Run.Ordinal)+1)
+		}
+		if err := f.run(ctx, i, from, end); err != nil {
+			return nil, err
+		}
+		from = 0
+	}
+	return f.fold, nil
+}
+
+func (f *threadFolder) addPrefixes(kind projection.Kind) {
+	thread := stored.FingerprintOf(f.runs[0].Run.Thread)
+	head := append(append([]byte{stored.KeyThreadFold}, thread[:]...), byte(kind))
+	lineage := sha256.New()
+	for _, s := range f.runs {
+		p := append(append(make([]byte, 0, len(head)+24), head...), s.Run.SID[:]...)
+		f.prefixes = append(f.prefixes, append(p, lineage.Sum(nil)[:8]...))
+		if !s.Run.Ended() {
+			return // later events of this run can change the meaning of the next runs
+		}
+		lineage.Write(s.Run.SID[:])
+	}
+}
+
+// nearest restores the fold from the last checkpoint, and returns where to continue.
+func (f *threadFolder) nearest(kind projection.Kind, to event.Offset) (run int, from event.Offset) {
+	for i := len(f.prefixes) - 1; i >= 0; i-- {
+		s := f.runs[i]
+		limit := s.Run.Tail
+		if i == len(f.runs)-1 {
+			limit = to
+		}
+		state, at, err := s.Store.ReadCheckpoint(f.prefixes[i], limit)
+		if err == nil && state == nil {
+			continue
+		}
+		f.fold = projection.New(kind)
+		if err == nil {
+			err = f.fold.UnmarshalBinary(state)
+		}
+		if err == nil {
+			return i, at
+		}
+		f.checkpoints.passOver(s.Run.ID, at, err)
+	}
+	f.fold = projection.New(kind)
+	return 0, 0
+}
+
+// run processes the records [from, to) of run i.
+func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) error {
+	f.far += runFoldCost
+	if from < to {
+		err := f.runs[i].Each(ctx, from, func(r event.Record) bool {
+			f.fold.Apply(r)
+			f.far += len(r.Raw)
+			if r.Offset+1 < to {
+				f.checkpoint(i, r.Offset+1)
+				return true
+			}
+			return false
+		})
+		if err != nil {
+			return err
+		}
+	}
+	f.checkpoint(i, to)
+	return ctx.Err()
+}
+
+// checkpoint writes a checkpoint at that offset of run i, if it is worth it.
+func (f *threadFolder) checkpoint(i int, at event.Offset) {
+	if i >= len(f.prefixes) || at == 0 || f.runs[i].Pointer != nil || f.far < max(min(threadCheckpointBytes, f.checkpoints.every), f.fold.Size()/2) {
+		return
+	}
+	f.far = 0
+	state, err := f.fold.MarshalBinary()
+	if err != nil {
+		f.checkpoints.log.Warn("cannot write a thread checkpoint", "run", f.runs[i].Run.ID, "offset", at, "error", err)
+		return
+	}
+	st, prefix := f.runs[i].Store, f.prefixes[i]
+	lineage := make([]stored.StreamID, 0, i+1)
+	for _, s := range f.runs[:i+1] {
+		lineage = append(lineage, s.Run.SID)
+	}
+	f.checkpoints.tasks.Offer(st, func() error {
+		if gone, err := st.AnyDeleted(lineage); gone || err != nil {
+			return err // the thread's checkpoints may already have been removed
+		}
+		if dropped, err := st.Dropped(lineage[i]); dropped || err != nil {
+			return err
+		}
+		f.checkpoints.left.Inc()
+		return st.WriteCheckpoint(prefix, at, state)
+	})
+}

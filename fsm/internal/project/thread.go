@@ -1,0 +1,133 @@
+package project
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// FoldThread computes projections of a thread. It processes the thread's runs in order of creation, including the
+// current events of open runs. With head, it processes only the chain of parents that ends there, beginning with the
+// root. The chain stops at a parent that is deleted, unknown or in another thread, and the answer names this parent.
+// All data is from one moment. A thread without runs gives empty folds. If head is not a run of the thread, the error
+// is [event.ErrRunNotFound] or [event.ErrRunDeleted].
+//
+// The cost depends on the events since the thread's last checkpoint and on the projection's size, not on the size of
+// the thread. The caller owns the folds.
+func (rd *ProjectionReader) FoldThread(ctx context.Context, thread event.ThreadID, head event.RunID, kinds ...projection.Kind) (projection.ThreadFold, error) {
+	for tries := 0; ; tries++ {
+		out, err := rd.foldThreadOnce(ctx, thread, head, kinds)
+		if err == nil || !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
+			return out, rd.state.NoteDamage(err)
+		}
+	}
+}
+
+func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.ThreadID, head event.RunID, kinds []projection.Kind) (out projection.ThreadFold, err error) {
+	runs, err := rd.readThread(ctx, thread)
+	if err != nil {
+		return out, err
+	}
+	defer releaseAll(runs)
+	if head != "" {
+		if runs, out.Missing = chainTo(runs, head, false); len(runs) == 0 {
+			return projection.ThreadFold{}, rd.headError(head)
+		}
+	}
+	runs = heard(runs, head)
+	for _, kind := range kinds {
+		fold := projection.New(kind)
+		if len(runs) > 0 {
+			if fold, err = rd.foldRuns(ctx, runs, kind, runs[len(runs)-1].Run.Tail); err != nil {
+				return out, err
+			}
+		}
+		out.Folds = append(out.Folds, fold)
+	}
+	out.Runs = threadRuns(runs)
+	return out, nil
+}
+
+// headError returns the error for a head that is not in the thread: deleted or unknown.
+func (rd *ProjectionReader) headError(head event.RunID) error {
+	if s, found := rd.state.ReadRun(head); found == nil {
+		s.Release()
+	} else if errors.Is(found, event.ErrRunDeleted) {
+		return found
+	}
+	return event.ErrRunNotFound
+}
+
+// readThread opens all runs of a thread at one moment, in order of creation. The caller releases them.
+func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadID) ([]*state.RunRead, error) {
+	flushed := rd.state.FlushedIndex()
+	listed := make(map[stored.StreamID]*stored.Run)
+	err := read.EachRun(ctx, rd.state, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) bool {
+		if r.Thread == thread {
+			listed[r.SID] = r
+		}
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	rd.state.Mu.RLock()
+	defer rd.state.Mu.RUnlock()
+	if rd.state.Store == nil {
+		return nil, state.ErrClosed
+	}
+	if rd.state.Flushed != flushed {
+		return nil, state.ErrThreadChanged // changes in between may be only in Badger
+	}
+	overlays := rd.state.Overlays()
+	for i := len(overlays) - 1; i >= 0; i-- {
+		for s, r := range overlays[i].Runs {
+			switch {
+			case r == nil:
+				delete(listed, s)
+			case r.Thread == thread:
+				own := *r // the active overlay's copy can change later
+				listed[s] = &own
+			}
+		}
+	}
+	runs := make([]*state.RunRead, 0, len(listed))
+	for _, r := range listed { // in any order: they are sorted below
+		runs = append(runs, rd.state.OpenRun(r))
+	}
+	slices.SortFunc(runs, byCreation)
+	state.PauseTogether(runs...)
+	return runs, nil
+}
+
+// threadBefore opens the runs of s's thread that were created before s. The caller releases them.
+func (rd *ProjectionReader) threadBefore(ctx context.Context, s *state.RunRead) ([]*state.RunRead, error) {
+	runs, err := rd.readThread(ctx, s.Run.Thread)
+	if err != nil {
+		return nil, err
+	}
+	n := 0
+	for n < len(runs) && slices.Compare(runs[n].Run.SID[:], s.Run.SID[:]) < 0 {
+		n++
+	}
+	releaseAll(runs[n:])
+	return runs[:n:n], nil
+}
+
+// heard returns the runs whose messages belong to a history: all but those that are queued or were skipped. The run that
+// a reader has named stays. The caller still releases all runs.
+func heard(runs []*state.RunRead, named event.RunID) []*state.RunRead {
+	return slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return s.Run.Dispatch.Unheard() && s.Run.ID != named })
+}
+
+func releaseAll(runs []*state.RunRead) {
+	for _, s := range runs {
+		s.Release()
+	}
+}

@@ -1,0 +1,34 @@
+package read
+
+import (
+	"context"
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// Asker returns the run that has asked a question in a thread, or nil if there is none. It reads no events.
+func (rd *ThreadReader) Asker(_ context.Context, thread event.ThreadID, interruptID string) (run *event.Run, err error) {
+	s := rd.state
+	err = s.Look(func() error {
+		head, err := s.FindThread(thread)
+		if err != nil {
+			return err
+		}
+		all, err := s.LoadInterrupts(&head, thread)
+		i := all[stored.FingerprintOf(interruptID)]
+		if i == nil || err != nil {
+			return err
+		}
+		r, err := s.RunOf(i.AskedBy)
+		if err == nil {
+			run = r.View()
+		}
+		return err
+	})
+	if errors.Is(err, event.ErrRunDeleted) {
+		return nil, nil
+	}
+	return run, s.NoteDamage(err)
+}

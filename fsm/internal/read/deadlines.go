@@ -1,0 +1,152 @@
+package read
+
+import (
+	"container/heap"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/fsm/upkeep"
+)
+
+// Deadlines finds what is over according to the log's clocks: timeouts, streams, runs whose retention time is over, and
+// wakes of subscriptions. The leader asks regularly and proposes the returned commands. Apply then checks them with its own
+// clocks.
+type Deadlines struct {
+	state  *state.State
+	search *retentionSearch
+}
+
+// NewDeadlines returns the deadlines of s. ended is what the flusher reports about the index of ended runs.
+func NewDeadlines(s *state.State, ended *upkeep.EndedIndex) Deadlines {
+	return Deadlines{s, &retentionSearch{state: s, ended: ended}}
+}
+
+// Overdue returns commands that time out runs, that delete streams whose TTL or end time is over, and that purge runs whose
+// retention time is over: at most limit of each. If a stream's command had no effect, the stream is returned again a
+// second later. A run that cannot be read is reported in unreadable and does not affect the others.
+func (d *Deadlines) Overdue(limit int) (due []event.Command, unreadable []error) {
+	timeouts, unreadable := d.overdueTimeouts(limit)
+	purges, more := d.search.overdueRuns(limit)
+	return slices.Concat(timeouts, d.overdueStreams(limit), purges), append(unreadable, more...)
+}
+
+// HasOverdueTimeout reports whether a run must be stopped now, or its questions must be closed.
+func (d *Deadlines) HasOverdueTimeout() bool {
+	s := d.state
+	s.Mu.RLock()
+	defer s.Mu.RUnlock()
+	return len(s.OpenRuns.Timeouts.Due(s.ClocksNow().Now, 1)) > 0
+}
+
+// overdueTimeouts reads the head of each run, because the verdict about an unreadable one would stop every node.
+func (d *Deadlines) overdueTimeouts(limit int) (due []event.Command, unreadable []error) {
+	s := d.state
+	s.Mu.RLock()
+	runs := s.OpenRuns.Timeouts.Due(s.ClocksNow().Now, limit)
+	s.Mu.RUnlock()
+	for _, sid := range runs {
+		err := s.Look(func() error {
+			r, err := s.RunOf(sid)
+			if err == nil {
+				due = append(due, event.TimeOut{Run: r.ID})
+			}
+			return err
+		})
+		if err != nil && !errors.Is(err, state.ErrClosed) && !errors.Is(err, event.ErrRunDeleted) {
+			unreadable = append(unreadable, fmt.Errorf("run %s: %w", sid, err))
+		}
+	}
+	return due, unreadable
+}
+
+// OverdueWakes returns the commands that end wakes whose consumer did not renew its lease in time.
+func (d *Deadlines) OverdueWakes() (due []event.LapseWake) {
+	d.state.Mu.RLock()
+	defer d.state.Mu.RUnlock()
+	now := d.state.ClocksNow().Uptime
+	for _, s := range d.state.Subs.List {
+		if s.Deadline > 0 && s.Deadline <= now {
+			due = append(due, event.LapseWake{ID: s.ID, Generation: s.Generation})
+		}
+	}
+	return due
+}
+
+// overdueStreams checks the streams of both clocks. Only leaders call it. A new leader can find very many streams that
+// were used after their first deadline. So it does not hold the lock while it checks them.
+func (d *Deadlines) overdueStreams(limit int) (due []event.Command) {
+	for _, byTime := range []bool{false, true} {
+		for left := limit; left > 0; {
+			batch := d.takeExpiries(byTime, min(left, mostSeen))
+			if len(batch.taken) == 0 {
+				break
+			}
+			ended := d.judge(batch)
+			due, left = append(due, ended...), left-len(ended)
+		}
+	}
+	return due
+}
+
+// expiryBatch contains streams whose time may be over. They were taken out of their heap.
+type expiryBatch struct {
+	heap  *stored.ExpiryHeap
+	now   int64 // on the heap's clock
+	taken []stored.Expiry
+	store *stored.Store // the state's store at that time
+}
+
+func (d *Deadlines) takeExpiries(byTime bool, most int) expiryBatch {
+	s := d.state
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	if s.Store == nil {
+		return expiryBatch{}
+	}
+	c := s.ClocksNow()
+	batch := expiryBatch{heap: &s.Expiries.ByUptime, now: c.Uptime, store: s.Store}
+	if byTime {
+		batch.heap, batch.now = &s.Expiries.ByTime, int64(c.Now)
+	}
+	batch.taken = batch.heap.Take(batch.now, most)
+	return batch
+}
+
+// judge returns the commands for streams whose time is over. It puts all existing streams back into the heap with their
+// next deadline.
+func (d *Deadlines) judge(batch expiryBatch) (due []event.Command) {
+	s := d.state
+	var back []stored.Expiry
+	for _, x := range batch.taken {
+		err := s.Look(func() error {
+			st, err := s.FindStream(x.Name)
+			c := s.ClocksNow()
+			switch {
+			case err != nil || st.SID != x.SID || st.Gone:
+				return err // deleted in the meantime; damage is found when the stream is read
+			case st.Overdue(c):
+				due = append(due, event.ExpireStream{Name: st.Name, Generation: st.Generation()})
+				x.At = batch.now + stored.RetryMs
+			default:
+				x.At = batch.now + max(1, st.Due(c))
+			}
+			back = append(back, x)
+			return nil
+		})
+		if errors.Is(err, state.ErrClosed) {
+			return due
+		}
+	}
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	if s.Store == batch.store { // otherwise a restore has filled the heaps again
+		for _, x := range back {
+			heap.Push(batch.heap, x)
+		}
+	}
+	return due
+}

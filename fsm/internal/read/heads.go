@@ -1,0 +1,29 @@
+package read
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/event"
+)
+
+// RunHead is [RunReader.Run] without the values from the terminal event. It reads no event, so it never waits for the
+// archive.
+func (rd *RunReader) RunHead(_ context.Context, id event.RunID) (event.Run, error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return event.Run{}, err
+	}
+	defer s.Release()
+	return *rd.state.ViewOf(s.Run), nil
+}
+
+// ThreadEnd returns the cursor of [ThreadReader.Thread]. It reads no event, so it never waits for the archive.
+func (rd *ThreadReader) ThreadEnd(_ context.Context, id event.ThreadID) (event.ThreadCursor, error) {
+	t, err := NewThreadMoment(rd.state, id)
+	if err != nil {
+		return event.ThreadCursor{}, rd.state.NoteDamage(err)
+	}
+	defer t.Close()
+	end, err := t.cursor()
+	return end, rd.state.NoteDamage(err)
+}

@@ -1,0 +1,24 @@
+package read
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// AddToIndex adds an ended run whose records whole has seen.
+func AddToIndex(b *index.Builder, r *stored.Run, whole *projection.WholeRun) error {
+	tally := whole.Tally()
+	texts, withdraws := whole.Texts()
+	row := index.Row{
+		SID: event.SID(r.SID), Chain: r.Chain, IDHash: IDHash(r.ID), StartedAt: r.StartedAt,
+		Status: stored.NumberOf(stored.Statuses, r.Status), Withdraws: withdraws,
+	}
+	return b.Add(row, index.Detail{Thread: []byte(r.Thread), Counts: tally.EncodeCounts(), Summary: tally.Encode()}, texts)
+}
+
+// IDHash returns the hash by which a row of the index names its run.
+func IDHash(id event.RunID) uint64 { return xxhash.Sum64String(string(id)) }

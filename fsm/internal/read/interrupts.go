@@ -1,0 +1,247 @@
+package read
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// Interrupts returns a page of the interrupts of those threads that shown accepts. It does not set their ToolCall. cursors has
+// the cursor after each interrupt. If q.Cursor is not one of these, the error is [event.ErrBadCursor].
+func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, shown func(event.ThreadID) bool) (page []event.ListedInterrupt, cursors []string, err error) {
+	after, err := parseInterruptCursor(q.Cursor)
+	if err != nil {
+		return nil, nil, err
+	}
+	status := cmp.Or(q.Status, event.InterruptPending)
+	now := rd.state.Clock().TimeOfDay()
+	candidates, err := storedInterrupts(rd.state, q.ThreadID, func(i *stored.Interrupt) bool {
+		return state.StatusAt(i, now) == status && (after == nil || state.CompareInterrupts(after, i) < 0)
+	})
+	limit := min(cmp.Or(q.Limit, event.DefaultRunLimit), event.MaxRunLimit)
+	var asker *stored.Run // of the last candidate; nil if it was deleted a moment ago
+	for n, i := range candidates {
+		if err == nil && (n == 0 || candidates[n-1].AskedBy != i.AskedBy) {
+			asker, err = headUnlessDeleted(rd.state, i.Asked)
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil || len(page) > limit {
+			break
+		}
+		if asker == nil || !strings.HasPrefix(string(asker.Thread), q.Prefix) || q.Agent != "" && q.Agent != asker.Agent() || !shown(asker.Thread) {
+			continue
+		}
+		var v *event.ListedInterrupt
+		// Only the event says when a question from before LevelRetries expires.
+		if v, err = listedInterrupt(ctx, rd.state, asker, i); v != nil && v.Status == status {
+			page, cursors = append(page, *v), append(cursors, fmt.Sprintf("%s.%d", i.AskedBy, i.Index))
+		}
+	}
+	return page, cursors, rd.state.NoteDamage(err)
+}
+
+func headUnlessDeleted(s *state.State, id event.RunID) (*stored.Run, error) {
+	read, err := UnlessDeleted(s, id)
+	if read == nil {
+		return nil, err
+	}
+	defer read.Release()
+	return read.Run, nil
+}
+
+func parseInterruptCursor(cursor string) (*stored.Interrupt, error) {
+	if cursor == "" {
+		return nil, nil
+	}
+	run, number, _ := strings.Cut(cursor, ".")
+	sid, sidErr := stored.ParseStreamID(run)
+	index, err := strconv.ParseUint(number, 10, 64)
+	if sidErr != nil || err != nil {
+		return nil, event.ErrBadCursor
+	}
+	return &stored.Interrupt{AskedBy: sid, Index: index}, nil
+}
+
+// threadInterrupts returns the wanted interrupts of one thread, sorted.
+func threadInterrupts(s *state.State, thread event.ThreadID, wanted func(*stored.Interrupt) bool) ([]*stored.Interrupt, error) {
+	var all map[stored.Fingerprint]*stored.Interrupt
+	err := s.Look(func() error {
+		head, err := s.FindThread(thread)
+		if err == nil {
+			all, err = s.LoadInterrupts(&head, thread)
+		}
+		return err
+	})
+	return slices.DeleteFunc(slices.SortedFunc(maps.Values(all), state.CompareInterrupts), func(i *stored.Interrupt) bool { return !wanted(i) }), err
+}
+
+// storedInterrupts returns the wanted interrupts of a thread at one moment, sorted. Without a thread, it returns those of all.
+// It reads no runs.
+func storedInterrupts(s *state.State, thread event.ThreadID, wanted func(*stored.Interrupt) bool) ([]*stored.Interrupt, error) {
+	if thread != "" {
+		return threadInterrupts(s, thread, wanted)
+	}
+	changed := make(map[stored.InterruptKey]*stored.Interrupt)
+	var view *stored.View
+	err := s.Look(func() error {
+		for _, o := range slices.Backward(s.Overlays()) {
+			for thread, of := range o.Interrupts {
+				for id, i := range of {
+					changed[stored.InterruptKey{Thread: thread, ID: id}] = i
+				}
+			}
+		}
+		view = s.View()
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer view.Close()
+	list := slices.DeleteFunc(slices.Collect(maps.Values(changed)), func(i *stored.Interrupt) bool { return i == nil || !wanted(i) })
+	err = stored.ScanAllInterrupts(view.Txn, func(key stored.InterruptKey, i *stored.Interrupt) {
+		if _, outdated := changed[key]; !outdated && wanted(i) {
+			list = append(list, i)
+		}
+	})
+	slices.SortFunc(list, state.CompareInterrupts)
+	return list, err
+}
+
+// listedInterrupt returns nil if the run that asked was deleted a moment ago.
+func listedInterrupt(ctx context.Context, s *state.State, asker *stored.Run, i *stored.Interrupt) (*event.ListedInterrupt, error) {
+	v := &event.ListedInterrupt{ThreadID: asker.Thread, Agent: asker.Agent(), AskedAt: asker.EndedAt}
+	var events wantedEvents
+	defer events.release()
+	t, err := NewThreadMoment(s, asker.Thread)
+	if err != nil {
+		return nil, err
+	}
+	t.wanted = &events
+	err = t.viewInterrupt(ctx, i, &v.Interrupt)
+	if t.Close(); err == nil {
+		err = events.finish(ctx)
+	}
+	if err != nil || v.Interrupt.Interrupt == nil {
+		return nil, err
+	}
+	return v, nil
+}
+
+// ViewInterrupts returns the interrupts that the runs of the chain asked, in the order in which they were asked. If
+// chain is nil, it returns all.
+func (t *ThreadMoment) ViewInterrupts(ctx context.Context, chain map[stored.StreamID]bool) ([]event.Interrupt, error) {
+	all, err := t.AllInterrupts()
+	if err != nil {
+		return nil, err
+	}
+	list := make([]*stored.Interrupt, 0, len(all))
+	for _, i := range all {
+		if chain == nil || chain[i.AskedBy] {
+			list = append(list, i)
+		}
+	}
+	slices.SortFunc(list, func(a, b *stored.Interrupt) int {
+		return cmp.Or(slices.Compare(a.AskedBy[:], b.AskedBy[:]), cmp.Compare(a.Index, b.Index))
+	})
+	views := make([]event.Interrupt, len(list))
+	for n, i := range list {
+		if err := t.viewInterrupt(ctx, i, &views[n]); err != nil {
+			return nil, err
+		}
+	}
+	return views, nil
+}
+
+// viewInterrupt reads the question and the answer from their events.
+func (t *ThreadMoment) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *event.Interrupt) error {
+	*v = event.Interrupt{InterruptID: i.ID, RunID: i.Asked, Status: i.Status}
+	err := t.want(ctx, i.AskedBy, i.AskedAt, func(raw []byte) {
+		v.Interrupt = element(raw, "outcome.interrupts", "id", i.ID)
+		if i.Status == event.InterruptPending && event.TermsOf(v.Interrupt).Expired(t.timeOfDay) {
+			v.Status = event.InterruptExpired
+		}
+	})
+	if err != nil || i.Status == event.InterruptPending {
+		return err
+	}
+	if v.ByRunID = i.Answerer; i.Answered == (stored.StreamID{}) {
+		return nil // the cluster has cancelled it
+	}
+	switch answerer, err := t.named(i.Answerer); {
+	case errors.Is(err, event.ErrRunDeleted):
+		return nil // the answer was deleted with its run
+	case err == nil:
+		v.AnsweredBy = answerer.Author()
+	case !errors.Is(err, event.ErrRunNotFound): // the run must exist, so want reports that as damage
+		return err
+	}
+	return t.want(ctx, i.Answered, i.AnswerAt, func(raw []byte) {
+		if payload := gjson.GetBytes(element(raw, "input.resume", "interruptId", i.ID), "payload"); payload.Exists() {
+			v.Response = []byte(payload.Raw)
+		}
+	})
+}
+
+// element returns the element of a list in which the member field has the value id.
+func element(raw []byte, list, field, id string) []byte {
+	for _, e := range gjson.GetBytes(raw, list).Array() {
+		if e.Get(field).Str == id {
+			return []byte(e.Raw)
+		}
+	}
+	return nil
+}
+
+// pendingCounts has the number of pending questions of each run of a thread.
+type pendingCounts map[event.RunID]int
+
+func countPending(all map[stored.Fingerprint]*stored.Interrupt, now event.Time) pendingCounts {
+	counts := make(pendingCounts)
+	for _, i := range all {
+		if state.StatusAt(i, now) == event.InterruptPending {
+			counts[i.Asked]++
+		}
+	}
+	return counts
+}
+
+func (c pendingCounts) show(v *event.Run) {
+	if v.Status == event.StatusWaiting {
+		v.PendingInterrupts = new(c[v.RunID])
+	}
+}
+
+// showPending sets PendingInterrupts of the runs that have asked. The caller must not hold the lock.
+func showPending(s *state.State, runs []event.Run) error {
+	threads := make(map[event.ThreadID]pendingCounts)
+	for i := range runs {
+		v := &runs[i]
+		if v.Status == event.StatusWaiting && threads[v.ThreadID] == nil {
+			err := s.Look(func() error {
+				head, err := s.FindThread(v.ThreadID)
+				if err != nil {
+					return err
+				}
+				all, err := s.LoadInterrupts(&head, v.ThreadID)
+				threads[v.ThreadID] = countPending(all, s.ClockLocked().TimeOfDay())
+				return err
+			})
+			if err != nil {
+				return err
+			}
+		}
+		threads[v.ThreadID].show(v)
+	}
+	return nil
+}

@@ -1,0 +1,206 @@
+package read
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// PackWriter writes the content of a pack, and makes the command that announces it. One goroutine can use it.
+type PackWriter struct {
+	state *state.State
+	level event.Level
+	w     io.Writer
+	sum   hash.Hash
+	pack  event.ArchiveRuns
+	err   error // why the content cannot be used
+
+	folded       func(*FoldedRun) error // can be nil
+	maxFoldBytes int
+	catalog      *index.Builder // can be nil
+}
+
+// FoldedRun is a run of a pack with its own projections, without the earlier runs of its thread.
+type FoldedRun struct {
+	ArchiveRun
+	// Run includes the values of the terminal event.
+	Run event.Run
+	// Transcript and Tools are nil if one of them has grown beyond the limit of [PackWriter.Fold].
+	Transcript, Tools projection.Fold
+}
+
+// NewPackWriter begins a pack. w should be memory or a local file, because a view of the state is open during a write.
+func (rd *ArchiveReader) NewPackWriter(w io.Writer) *PackWriter {
+	p := &PackWriter{state: rd.state, level: rd.state.Level(), w: w, sum: sha256.New()}
+	p.write([]byte(stored.PackMagic))
+	return p
+}
+
+// Fold makes [PackWriter.Add] call f with each run that it has added, unless only forks keep that run. A projection
+// can have about maxBytes. An error of f ends the pack.
+func (p *PackWriter) Fold(maxBytes int, f func(*FoldedRun) error) {
+	p.maxFoldBytes, p.folded = maxBytes, f
+}
+
+// Index makes [PackWriter.Add] add each run to a catalog, unless only forks keep that run. Call [PackWriter.Fold] too: a run
+// whose projections are too large gets no words.
+func (p *PackWriter) Index(catalog *index.Builder) { p.catalog = catalog }
+
+// Len returns the number of runs in the pack.
+func (p *PackWriter) Len() int { return len(p.pack.Runs) }
+
+// Size returns the number of bytes that were written.
+func (p *PackWriter) Size() int64 { return int64(p.pack.Size) }
+
+// Err returns the error after which the pack cannot be continued or finished, or nil.
+func (p *PackWriter) Err() error { return p.err }
+
+// Add adds a run from [ArchiveReader.WaitingRuns] or [ArchiveReader.PackRuns]. It reads this node's copy, or else the
+// run's current pack. The error is [event.ErrRunDeleted] if no pack needs the run any more. After an error, other runs
+// can be added, unless a part of this run was written: see [PackWriter.Err].
+func (p *PackWriter) Add(ctx context.Context, sid event.SID) error {
+	if p.err != nil {
+		return p.err
+	}
+	if p.Len() == event.MaxPackRuns {
+		return fmt.Errorf("fsm: a pack has at most %d runs", event.MaxPackRuns)
+	}
+	packed := event.PackedRun{SID: sid, Offset: p.pack.Size}
+	ended, err := p.writeRun(ctx, &packed)
+	if err == nil {
+		p.pack.Runs, p.pack.LastEnd = append(p.pack.Runs, packed), max(p.pack.LastEnd, ended)
+	} else if p.pack.Size > packed.Offset {
+		p.err = err // the pack would have content that no deletion finds
+	}
+	return p.state.NoteDamage(err)
+}
+
+// Finish returns the command for the pack, after its content was stored under this id.
+func (p *PackWriter) Finish(id event.PackID) (*event.ArchiveRuns, error) {
+	if p.err != nil {
+		return nil, p.err
+	}
+	c := p.pack
+	c.Pack, c.SHA256 = id, [32]byte(p.sum.Sum(nil))
+	return &c, nil
+}
+
+func (p *PackWriter) write(data []byte) {
+	p.sum.Write(data)
+	p.pack.Size += uint64(len(data))
+	if _, err := p.w.Write(data); p.err == nil {
+		p.err = err
+	}
+}
+
+// writeRun writes the blocks of a run and fills in packed. It reads each event only once. It returns the run's end, or 0 for a deleted run.
+func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (ended event.Time, err error) {
+	s, archived, err := p.open(stored.StreamID(packed.SID))
+	if err != nil {
+		return 0, err
+	}
+	defer s.Release()
+	whole := projection.NewWholeRun(uint64(s.Run.Ordinal)+1, p.maxFoldBytes)
+	var terminal []byte
+	err = p.writeBlocks(ctx, s, packed, s.Unwrapping(func(r event.Record) bool {
+		if whole.Apply(r); r.Offset == s.Run.Terminal {
+			terminal = r.Raw
+		}
+		return true
+	}))
+	if err != nil {
+		return 0, err
+	}
+	// With the summary in the pointer, lists never read from the archive.
+	if packed.Chain = s.Chain; archived != nil {
+		packed.Summary = archived.Summary
+	} else {
+		tally := whole.Tally()
+		if p.level < event.LevelRetries {
+			tally.CachedInputTokens = 0 // older members cannot read such a summary
+		}
+		packed.Summary = tally.Encode()
+	}
+	if s.Run.ID == "" { // only forks keep it
+		return 0, nil
+	}
+	if p.catalog != nil {
+		if err := AddToIndex(p.catalog, s.Run, whole); err != nil {
+			return 0, err
+		}
+	}
+	if p.folded != nil {
+		run := &FoldedRun{ArchiveRun: archiveRun(s.Run), Run: *s.Run.View()}
+		run.Transcript, run.Tools = whole.Folds()
+		if fillTerminal(&run.Run, terminal); run.Run.Usage == nil {
+			run.Run.Usage = whole.Spending().JSON()
+		}
+		err = p.folded(run)
+	}
+	return s.Run.EndedAt, err
+}
+
+// writeBlocks writes the blocks of a run and adds them to packed. It calls each with all records.
+func (p *PackWriter) writeBlocks(ctx context.Context, s *state.RunRead, packed *event.PackedRun, each func(event.Record) bool) (err error) {
+	put := func(records uint64, data []byte) error {
+		p.write(data)
+		packed.Blocks = append(packed.Blocks, event.PackBlock{Records: records, Size: uint64(len(data)), Hash: xxhash.Sum64(data)})
+		return errors.Join(p.err, ctx.Err())
+	}
+	if s.Pointer == nil {
+		return s.Store.WriteBlocks(s.Txn, s.SID, s.Tail, s.Chain, each, put)
+	}
+	s.Pause()
+	for at := event.Offset(0); at < s.Tail && err == nil; {
+		block, _, end := s.Pointer.BlockAt(at)
+		var contents [][]byte
+		if contents, err = p.state.ReadBlocks(ctx, s.Store, []stored.Block{block}); err == nil {
+			err = s.Store.EachInBlock(s.Pointer, contents[0], at, each)
+		}
+		if err == nil {
+			at, err = end, put(uint64(end-at), contents[0])
+		}
+	}
+	return err
+}
+
+// open opens an ended run as Badger has it. A run that only forks keep gets a head with nothing but its log. archived
+// is the run's pointer, also if this node has a copy. The caller releases the run.
+func (p *PackWriter) open(sid stored.StreamID) (s *state.RunRead, archived *stored.Pointer, err error) {
+	err = p.state.ViewStored(func(v *stored.View) error {
+		r, err := stored.LiveRun(v.Txn, sid)
+		if err == nil {
+			archived, err = stored.GetPointer(v.Txn, sid)
+		}
+		switch {
+		case err != nil:
+			return err
+		case r == nil && archived == nil:
+			return event.ErrRunDeleted
+		case r == nil:
+			r = &stored.Run{Head: stored.Head{LogHead: stored.LogHead{SID: sid, Tail: archived.Tail(), Chain: archived.Chain}}}
+		case !r.Ended():
+			return &event.RunActive{}
+		}
+		var pointer *stored.Pointer
+		if archived != nil {
+			pointer, err = stored.PointerWithoutCopy(v.Txn, sid)
+		}
+		if err == nil {
+			s = &state.RunRead{Run: r, LogRead: state.LogRead{LogHead: r.LogHead, View: v.Hold(), ArchiveAccess: state.ArchiveAccess{Pointer: pointer}}}
+		}
+		return err
+	})
+	return s, archived, err
+}

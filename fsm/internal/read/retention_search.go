@@ -1,0 +1,237 @@
+package read
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/fsm/upkeep"
+)
+
+const (
+	// searchAgain is the time after which skipped runs are checked again, because their questions may have been
+	// answered, or their callers may have ended.
+	searchAgain = 10 * time.Minute
+	// They are checked again after searchSoon, if the searches since the last time have taken less than 1/searchShare of it.
+	searchSoon  = 5 * time.Second
+	searchShare = 50
+	// mostSeen is the maximum number of runs or streams that one search checks.
+	mostSeen = 1000
+)
+
+// retentionSearch stores how far the leader's search for runs to purge has come. Between two searches, the oldest
+// entries of the index change only when runs are purged.
+type retentionSearch struct {
+	state *state.State
+
+	ended *upkeep.EndedIndex
+
+	mu      sync.Mutex
+	store   *stored.Store // the store that was searched
+	by      event.Retention
+	began   time.Time
+	worked  time.Duration // by the searches since then
+	skipped bool          // they have passed a run that stays
+	from    [2][]byte     // for each part of the index, the first entry to check
+	passed  uint64        // the number of entries before that in the first part whose runs stay
+}
+
+// begin starts the search from the beginning if its data is outdated.
+func (s *retentionSearch) begin(st *stored.Store, by event.Retention) {
+	moved := s.ended.Moved.Swap(false)
+	same := s.store == st && reflect.DeepEqual(s.by.MaxAgeMs, by.MaxAgeMs) && reflect.DeepEqual(s.by.MaxRuns, by.MaxRuns)
+	again := searchAgain
+	if s.skipped {
+		again = min(again, max(searchSoon, searchShare*s.worked))
+	}
+	if same && !moved && time.Since(s.began) < again {
+		return
+	}
+	s.store, s.by, s.began, s.worked, s.skipped, s.passed = st, by, time.Now(), 0, false, 0
+	s.from = [2][]byte{{stored.KeyEnded, stored.EndedByEnd}, {stored.KeyEnded, stored.EndedByTerm}}
+}
+
+// overdueRuns returns at most limit verdicts about runs whose retention time is over, the oldest first. unreadable
+// contains the errors for runs that could not be checked.
+func (s *retentionSearch) overdueRuns(limit int) (due []event.Command, unreadable []error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p, st := s.newPurge(limit)
+	if st == nil {
+		return nil, nil
+	}
+	defer st.Release()
+	s.begin(st, p.by)
+	defer func(began time.Time) { s.worked += time.Since(began) }(time.Now())
+	err := st.ViewWhole(func(txn *badger.Txn) error {
+		return errors.Join(p.part(txn, s, stored.EndedByTerm), p.part(txn, s, stored.EndedByEnd))
+	})
+	if err != nil {
+		p.unreadable = append(p.unreadable, s.state.NoteDamage(err))
+	}
+	if len(p.stale) > 0 {
+		s.state.Tasks.Offer(st, func() error { return st.Remove(p.stale) })
+	}
+	return p.due, p.unreadable
+}
+
+// newPurge collects the data by which runs are judged, and returns the store to search. The caller releases the store.
+// If nothing can be purged now, the store is nil.
+func (s *retentionSearch) newPurge(limit int) (*purge, *stored.Store) {
+	s.state.Mu.RLock()
+	defer s.state.Mu.RUnlock()
+	if s.state.Store == nil || !s.ended.Whole.Load() || s.state.Active.Meta.Retention.Suspended {
+		return nil, nil
+	}
+	s.state.Store.Hold()
+	interrupts, _ := simplelru.NewLRU[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt](searchedInterrupts, nil) // the size is valid
+	return &purge{
+		state: s.state, limit: limit, now: s.state.ClocksNow().Now, by: s.state.Active.Meta.Retention.Retention, retained: s.state.Retained(),
+		interrupts: interrupts,
+	}, s.state.Store
+}
+
+// purge is one search.
+type purge struct {
+	state    *state.State
+	limit    int
+	now      event.Time
+	by       event.Retention
+	retained uint64
+
+	seen       int
+	due        []event.Command
+	unreadable []error
+	stale      [][]byte // outdated entries
+
+	interrupts *simplelru.LRU[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt] // the interrupts that were read
+}
+
+// searchedInterrupts is the number of threads whose interrupts one search remembers.
+const searchedInterrupts = 64
+
+// interruptsOf returns a thread's interrupts. They are read only once, because a thread can have many runs. If a
+// question is answered in the meantime, Apply notices it.
+func (p *purge) interruptsOf(id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
+	if all, ok := p.interrupts.Get(id); ok {
+		return all, nil
+	}
+	var head stored.ThreadHead
+	err := p.state.Look(func() (err error) { head, err = p.state.FindThread(id); return err })
+	if err != nil || head.Interrupts == 0 {
+		return nil, err
+	}
+	t, err := NewThreadMoment(p.state, id)
+	if err != nil {
+		return nil, err
+	}
+	defer t.Close()
+	all, err := t.AllInterrupts()
+	if err == nil {
+		p.interrupts.Add(id, all)
+	}
+	return all, err
+}
+
+// part searches one part of the index, from where the previous search ended.
+func (p *purge) part(txn *badger.Txn, s *retentionSearch, part byte) error {
+	older := uint64(0) // runs in the index before the current one
+	if part == stored.EndedByEnd {
+		older = s.passed
+	}
+	first, leading := true, true // leading: no entry so far must be checked again
+	return badgerdb.ScanFrom(txn, []byte{stored.KeyEnded, part}, s.from[part], func(key, id []byte) (bool, error) {
+		if first {
+			s.from[part], first = key, false // removed entries before it are not read again
+		}
+		newer := p.retained - min(p.retained, older+1)
+		if len(p.due) == p.limit || p.seen == mostSeen || !p.mayBeDue(part, stored.EndedTime(key), newer) {
+			return false, nil
+		}
+		p.seen++
+		what, err := p.look(key, event.RunID(id), newer)
+		if err != nil {
+			p.unreadable = append(p.unreadable, fmt.Errorf("run %s: %w", id, p.state.NoteDamage(err)))
+		}
+		s.skipped = s.skipped || what == entryStays && err == nil
+		if what == entryStays || what == entryDue {
+			older++
+		}
+		if leading = leading && what != entryDue; leading {
+			s.from[part] = append(slices.Clone(key), 0)
+			if part == stored.EndedByEnd {
+				s.passed = older
+			}
+		}
+		return true, nil
+	})
+}
+
+// mayBeDue decides from the index alone whether an entry's run can be purged. If not, no later entry can.
+func (p *purge) mayBeDue(part byte, at event.Time, newer uint64) bool {
+	if part == stored.EndedByTerm {
+		return at <= p.now
+	}
+	return p.by.MaxAgeMs != nil && at+event.Time(*p.by.MaxAgeMs) <= p.now || p.by.MaxRuns != nil && newer >= uint64(*p.by.MaxRuns)
+}
+
+// entryIs is the result for one entry of the index.
+type entryIs int
+
+const (
+	entryGone  entryIs = iota // its run was deleted, or has another place
+	entryStays                // its run is kept for now, or cannot be read
+	entryDue
+)
+
+// look checks an entry's run as Apply will do, and reads the same data. So unreadable data is found before the verdict
+// is in the log, where it would stop every node.
+func (p *purge) look(key []byte, id event.RunID, newer uint64) (entryIs, error) {
+	s := p.state
+	var r stored.Run
+	err := s.Look(func() error {
+		found, err := s.FindRun(id)
+		if err == nil {
+			r = *found
+		}
+		return err
+	})
+	switch {
+	case errors.Is(err, event.ErrRunDeleted):
+		return entryGone, nil
+	case err != nil:
+		return entryStays, err
+	case !bytes.Equal(stored.EndedKey(&r), key):
+		p.stale = append(p.stale, slices.Clone(key))
+		return entryGone, nil
+	}
+	interrupts := make(map[event.ThreadID]map[stored.Fingerprint]*stored.Interrupt)
+	for _, thread := range state.ThreadsOf(&r) {
+		if interrupts[thread], err = p.interruptsOf(thread); err != nil {
+			return entryStays, err
+		}
+	}
+	over := false
+	err = s.Look(func() (err error) {
+		over, err = s.Outlived(&r, p.now, newer, func(_ *stored.ThreadHead, id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
+			return interrupts[id], nil
+		})
+		return err
+	})
+	if err != nil || !over {
+		return entryStays, err
+	}
+	p.due = append(p.due, event.PurgeRun{Run: id, Newer: newer})
+	return entryDue, nil
+}

@@ -1,0 +1,111 @@
+package read
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/projection"
+)
+
+// RunReader returns the status and the events of runs, and lists runs. Each answer shows this node's state at one
+// moment, which can be behind the committed state. It can be called from any goroutine.
+type RunReader struct {
+	state   *state.State
+	watches *state.Watches
+}
+
+// NewRunReader returns a reader of the runs in s.
+func NewRunReader(s *state.State, w *state.Watches) RunReader { return RunReader{s, w} }
+
+// StateOf returns the state that rd reads. It is for tests: a machine shows its readers, but not its state.
+func StateOf(rd *RunReader) *state.State { return rd.state }
+
+// Run returns the current state of the run with that id.
+func (rd *RunReader) Run(ctx context.Context, id event.RunID) (event.Run, error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return event.Run{}, err
+	}
+	defer s.Release()
+	v := []event.Run{*rd.state.ViewOf(s.Run)}
+	if err = AddTerminal(ctx, s, &v[0]); err == nil {
+		err = showPending(rd.state, v)
+	}
+	return v[0], rd.state.NoteDamage(err)
+}
+
+// Watch returns a watch for the run with that id. The run does not have to exist yet.
+func (rd *RunReader) Watch(id event.RunID) *state.Watch { return rd.watches.Watch(id) }
+
+// Records reads consecutive records, beginning at offset from. It returns at most maxRecords, and stops when maxBytes
+// of raw JSON are reached. But if there is a record, it returns at least one. At the tail the page is empty. After the
+// tail the error is an *event.OffsetOutOfRange. The records are from one moment. Their bytes must not be changed. Step
+// records come without their content.
+func (rd *RunReader) Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
+	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) eacher { return s.Each })
+}
+
+// WholeRecords is [RunReader.Records] with the content of step records. It is for comparing the log with what a writer
+// has sent. The result must not reach a reader.
+func (rd *RunReader) WholeRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
+	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) eacher { return s.EachWhole })
+}
+
+// RunMessages reads a run as the Durable Streams protocol shows it: records as they were sent. Otherwise it is the same
+// as [RunReader.Records].
+func (rd *RunReader) RunMessages(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error) {
+	return rd.records(ctx, id, from, maxRecords, maxBytes, func(s *state.RunRead) eacher { return s.LogRead.Each })
+}
+
+func (rd *RunReader) records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int, of func(*state.RunRead) eacher) (event.Page, error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return event.Page{}, err
+	}
+	defer s.Release()
+	page, err := pageOf(ctx, s, from, maxRecords, maxBytes, of(s))
+	return page, rd.state.NoteDamage(err)
+}
+
+// AddTerminal adds the values from the terminal event. If the run did not finish, its step records can have the usage.
+func AddTerminal(ctx context.Context, s *state.RunRead, v *event.Run) error {
+	if !v.Ended {
+		return nil
+	}
+	rec, err := s.Record(ctx, s.Run.Terminal)
+	if err != nil {
+		return err
+	}
+	if fillTerminal(v, rec.Raw); len(v.Usage) > len("[]") || v.Status == event.StatusCompleted || v.Status == event.StatusWaiting {
+		return nil
+	}
+	var spent projection.Spending
+	err = s.EachWhole(ctx, 0, func(r event.Record) bool { spent.Apply(r); return true })
+	if usage := spent.JSON(); usage != nil {
+		v.Usage = usage
+	}
+	return err
+}
+
+func fillTerminal(v *event.Run, raw []byte) {
+	v.Error, v.Outcome, v.Usage, v.Result = projection.Terminal(raw)
+}
+
+func pageOf(ctx context.Context, s *state.RunRead, from event.Offset, maxRecords, maxBytes int, each eacher) (event.Page, error) {
+	tail := s.Run.Tail
+	if from > tail {
+		return event.Page{}, &event.OffsetOutOfRange{Offset: from, Tail: tail}
+	}
+	page := event.Page{Tail: tail, Ended: s.Run.Ended()}
+	err := each(ctx, from, func(r event.Record) bool {
+		page.Records = append(page.Records, r)
+		maxRecords--
+		maxBytes -= len(r.Raw)
+		return maxRecords > 0 && maxBytes > 0
+	})
+	return page, err
+}
+
+// eacher iterates over a log's records, beginning at an offset, until f returns false or the tail is reached.
+type eacher func(ctx context.Context, from event.Offset, f func(event.Record) bool) error

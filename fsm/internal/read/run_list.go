@@ -1,0 +1,469 @@
+package read
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// Runs lists runs in order of creation, the newest first if q does not say otherwise. A page shows one moment. If a run
+// is created between two pages, it may be missing, but no run is listed twice.
+//
+// Filters for a holder or a lease apply only to open runs, unless q.Status is an end status, because the lease of an
+// ended run has no meaning. Only the leader can answer q.ExpiresWithinMs: see [RunReader.RunsAmong].
+//
+// next is the cursor of the next page. It is empty on the last page. If a cursor does not come from a list, the error
+// is [event.ErrBadCursor].
+func (rd *RunReader) Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error) {
+	return rd.list(ctx, q, nil)
+}
+
+// RunsAmong is [RunReader.Runs] for the given runs only, and only if they still have the given epochs. What the leader
+// said about their leases is true only for these epochs.
+func (rd *RunReader) RunsAmong(ctx context.Context, q event.RunQuery, among map[event.RunID]event.Epoch) (runs []event.Run, next string, err error) {
+	if among == nil {
+		among = map[event.RunID]event.Epoch{}
+	}
+	q.ExpiresWithinMs = nil
+	return rd.list(ctx, q, among)
+}
+
+func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event.RunID]event.Epoch) (runs []event.Run, next string, err error) {
+	limit := q.Limit
+	if limit <= 0 {
+		limit = event.DefaultRunLimit
+	}
+	limit = min(limit, event.MaxRunLimit)
+	var after stored.StreamID
+	if q.Cursor != "" {
+		if after, err = stored.ParseStreamID(q.Cursor); err != nil {
+			return nil, "", event.ErrBadCursor
+		}
+	}
+	l, err := newLister(rd.state, &q, after, among)
+	if err != nil {
+		return nil, "", rd.state.NoteDamage(err)
+	}
+	defer l.Close()
+	var last stored.StreamID
+	err = l.each(ctx, func(r *stored.Run) bool {
+		if !matches(r, &q) || among != nil && among[r.ID] != r.Epoch {
+			return true
+		}
+		v := rd.state.ViewOf(r)
+		if q.Wait != "" && v.Wait.For != q.Wait {
+			return true
+		}
+		if len(runs) == limit {
+			next = last.String()
+			return false
+		}
+		v.Open = nil
+		runs = append(runs, *v)
+		last = r.SID
+		return true
+	})
+	if err == nil {
+		err = showPending(rd.state, runs)
+	}
+	return runs, next, rd.state.NoteDamage(err)
+}
+
+func matches(r *stored.Run, q *event.RunQuery) bool {
+	switch {
+	case q.Status != "" && r.Status != q.Status,
+		openOnly(q) && r.Ended(),
+		q.Holder != "" && r.Holder != q.Holder,
+		q.ThreadID != "" && r.Thread != q.ThreadID,
+		q.ParentRunID != "" && r.Parent != q.ParentRunID,
+		!strings.HasPrefix(string(r.ID), q.Prefix),
+		!stored.MatchesLease(r.Lease, q.Lease),
+		q.Agent != "" && r.Agent() != q.Agent,
+		q.Caller != "" && r.Dispatch.OrZero().Caller != q.Caller,
+		q.Wait != "" && !r.Waits(),
+		q.Since != nil && r.StartedAt < *q.Since,
+		q.Until != nil && r.StartedAt >= *q.Until,
+		!q.Metadata.Match(r.Metadata),
+		q.ExpiresWithinMs != nil:
+		return false
+	}
+	return true
+}
+
+// openOnly reports whether a query can match only open runs.
+func openOnly(q *event.RunQuery) bool {
+	return q.Status == event.StatusRunning || q.Status == "" && (q.Holder != "" || q.Lease != "" || q.Wait != "")
+}
+
+// lister iterates over the runs that can match a query, in the query's order. It shows one moment: copies from the
+// overlays, and a view of Badger that was opened under the same lock.
+type lister struct {
+	after     stored.StreamID
+	ascending bool
+	prefix    string                          // of the ids
+	over      map[stored.StreamID]*stored.Run // changed since the last flush: copies; nil if deleted or no match
+	fresh     []stored.StreamID               // keys of over, in the order of the iteration
+	index     []byte                          // the prefix of Badger's index; each key ends with the stream id
+	labels    [][]byte                        // further indexes, which must have the run, too
+	end       *event.Time                     // the time of creation at which the iteration ends
+	sids      []stored.StreamID               // or all runs, in order of creation
+	listed    bool                            // use sids instead of the index
+	*stored.View
+}
+
+// Ids are sorted by name, but lists are in order of creation. If few ids have the prefix of a list, it sorts them.
+// Otherwise it iterates over an index and skips runs without the prefix. When it has skipped too many, it sorts all ids
+// with the prefix after all. So the cost does not depend on how many other runs there are. To skip a run of the index of
+// all runs costs less, because this index contains the heads.
+const (
+	fewPrefixed     = 200
+	maxSkippedHeads = 1000
+	maxSkipped      = 200
+)
+
+// errManyPrefixed says that more ids have a prefix than were wanted.
+var errManyPrefixed = errors.New("fsm: many ids have the prefix")
+
+func newLister(s *state.State, q *event.RunQuery, after stored.StreamID, among map[event.RunID]event.Epoch) (*lister, error) {
+	l := &lister{after: after, ascending: q.Ascending, prefix: q.Prefix, over: make(map[stored.StreamID]*stored.Run), index: []byte{stored.KeyHead}}
+	var few fewRuns
+	var err error
+	switch {
+	case among != nil:
+		err = l.name(s, among)
+	case q.Prefix != "":
+		few, err = findFew(s, q.Prefix)
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = l.pick(s, q, few)
+	if few.view != nil {
+		few.view.Close()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if q.Caller != "" && !l.listed {
+		err = l.children(s, q.Caller)
+	}
+	if err == nil {
+		err = l.narrow(s, q)
+	}
+	if err != nil {
+		l.Close()
+		return nil, err
+	}
+	l.order()
+	return l, nil
+}
+
+// narrow uses the labels and the period of a query to skip runs.
+func (l *lister) narrow(s *state.State, q *event.RunQuery) error {
+	if indexes := stored.RunIndexes(q.Metadata, q.Agent); len(indexes) > 0 && !l.listed {
+		whole, err := stored.HasLabels(l.Txn)
+		switch {
+		case err != nil:
+			return err
+		case whole && l.index[0] == stored.KeyHead:
+			l.index, l.labels = indexes[0], indexes[1:]
+		case whole:
+			l.labels = indexes
+		}
+	}
+	begin := q.Until
+	if l.end = q.Since; l.ascending {
+		begin, l.end = q.Since, q.Until
+	}
+	if begin == nil || l.listed {
+		return nil
+	}
+	find := stored.StartedFrom
+	if l.ascending {
+		find = stored.StartedBefore
+	}
+	border, err := find(l.Txn, *begin, s.FlushedIndex())
+	if border != (stored.StreamID{}) && past(border, l.after, l.ascending) {
+		l.after = border
+	}
+	return err
+}
+
+// beyond reports whether the period of the query has ended before a run.
+func (l *lister) beyond(r *stored.Run) bool {
+	return l.end != nil && (r.StartedAt >= *l.end) == l.ascending
+}
+
+// children lists the runs in Badger whose threads were called from the thread of a run. If that run is deleted, its thread is
+// not known, and the list stays as it is.
+func (l *lister) children(s *state.State, caller event.RunID) error {
+	var thread event.ThreadID
+	err := s.Look(func() error {
+		r, err := s.FindRun(caller)
+		if err == nil {
+			thread = r.Thread
+		}
+		return err
+	})
+	switch l.listed = !errors.Is(err, event.ErrRunDeleted); {
+	case !l.listed, errors.Is(err, event.ErrRunNotFound):
+		return nil
+	case err != nil:
+		return err
+	}
+	err = badgerdb.Scan(l.Txn, append([]byte{stored.KeyName}, thread+"/"...), func(key, _ []byte) error {
+		child := event.ThreadID(key[1:]) // the first run of a child's thread has the thread's id
+		if event.CallerThread(child) != thread {
+			return nil
+		}
+		fp := stored.FingerprintOf(child)
+		return badgerdb.Scan(l.Txn, append([]byte{stored.KeyThread}, fp[:]...), func(key, _ []byte) error {
+			l.sids = append(l.sids, stored.StreamID(key[len(key)-16:]))
+			return nil
+		})
+	})
+	sortSIDs(l.sids)
+	return err
+}
+
+// fewRuns contains the runs in Badger whose ids have a prefix.
+type fewRuns struct {
+	view *stored.View // nil if there are too many
+	sids []stored.StreamID
+}
+
+// findFew looks up the runs with a prefix, if they are few. The caller closes the view.
+func findFew(s *state.State, prefix string) (few fewRuns, err error) {
+	if err = s.Look(func() error { few.view = s.View(); return nil }); err != nil {
+		return few, err
+	}
+	few.sids, err = prefixed(few.view.Txn, prefix, fewPrefixed)
+	if err != nil {
+		few.view.Close()
+		few.view = nil
+	}
+	if errors.Is(err, errManyPrefixed) {
+		err = nil
+	}
+	return few, err
+}
+
+// pick takes the references for one moment, and chooses the list.
+func (l *lister) pick(s *state.State, q *event.RunQuery, few fewRuns) error {
+	return s.Look(func() error {
+		overlays := s.Overlays()
+		for i := len(overlays) - 1; i >= 0; i-- {
+			for sid, r := range overlays[i].Runs {
+				if l.over[sid] = nil; r != nil && matches(r, q) {
+					own := *r
+					l.over[sid] = &own
+				}
+			}
+		}
+		if few.view != nil && few.view == s.Latest { // no flush has ended since
+			l.sids, l.listed = few.sids, true
+			if openOnly(q) {
+				l.sids = slices.DeleteFunc(l.sids, func(sid stored.StreamID) bool { return s.OpenRuns.BySID[sid] == nil })
+			}
+		}
+		l.choose(&s.OpenRuns, s.Agents.Load(), q)
+		l.View = s.View()
+		return nil
+	})
+}
+
+// name lists the runs with the given ids, if they exist.
+func (l *lister) name(s *state.State, among map[event.RunID]event.Epoch) error {
+	l.listed = true
+	for id := range among {
+		if !strings.HasPrefix(string(id), l.prefix) {
+			continue
+		}
+		err := s.Look(func() error {
+			n, err := s.FindName(id)
+			if err == nil && !n.Deleted {
+				l.sids = append(l.sids, n.SID)
+			}
+			return err
+		})
+		if err != nil && !errors.Is(err, event.ErrRunNotFound) {
+			return err
+		}
+	}
+	sortSIDs(l.sids)
+	return nil
+}
+
+// choose selects the smallest list that contains all runs that the query can match.
+func (l *lister) choose(open *stored.OpenRuns, agents *event.Agents, q *event.RunQuery) {
+	switch {
+	case l.listed:
+	case q.ThreadID != "":
+		fp := stored.FingerprintOf(q.ThreadID)
+		l.index = append([]byte{stored.KeyThread}, fp[:]...)
+	case q.ParentRunID != "":
+		fp := stored.FingerprintOf(q.ParentRunID)
+		l.index = append([]byte{stored.KeyParent}, fp[:]...)
+	case openOnly(q):
+		l.listed = true
+		for _, o := range open.Matching(q, agents) {
+			l.sids = append(l.sids, o.SID)
+		}
+	case q.Status != "":
+		l.index = []byte{stored.KeyStatus, stored.NumberOf(stored.Statuses, q.Status)}
+	}
+}
+
+// prefixed returns the runs in Badger whose ids have the prefix, in order of creation. If there are more than most, the
+// error is errManyPrefixed.
+func prefixed(txn *badger.Txn, prefix string, most int) (sids []stored.StreamID, err error) {
+	err = badgerdb.Scan(txn, append([]byte{stored.KeyName}, prefix...), func(_, value []byte) error {
+		if len(sids) == most {
+			return errManyPrefixed
+		}
+		n, err := stored.DecodeName(value)
+		if err == nil && !n.Deleted {
+			sids = append(sids, n.SID)
+		}
+		return err
+	})
+	sortSIDs(sids)
+	return sids, err
+}
+
+func sortSIDs(sids []stored.StreamID) {
+	slices.SortFunc(sids, func(a, b stored.StreamID) int { return bytes.Compare(a[:], b[:]) })
+}
+
+// order sorts the runs in memory, and removes those that the cursor has passed.
+func (l *lister) order() {
+	for s := range l.over {
+		l.fresh = append(l.fresh, s)
+	}
+	sortSIDs(l.fresh)
+	if !l.ascending {
+		slices.Reverse(l.fresh)
+		slices.Reverse(l.sids)
+	}
+}
+
+// EachRun calls f with the runs that can match the query, in its order.
+func EachRun(ctx context.Context, s *state.State, q event.RunQuery, f func(*stored.Run) bool) error {
+	l, err := newLister(s, &q, stored.StreamID{}, nil)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	return l.each(ctx, f)
+}
+
+// before reports whether a comes before b in the iteration.
+func (l *lister) before(a, b stored.StreamID) bool {
+	c := bytes.Compare(a[:], b[:])
+	return c < 0 && l.ascending || c > 0 && !l.ascending
+}
+
+// each calls f with the runs after the cursor until f returns false. This can include runs in memory that the index
+// would not list, so f must check each run.
+func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
+	memory := func(until *stored.StreamID) bool {
+		for len(l.fresh) > 0 && (until == nil || !l.before(*until, l.fresh[0])) {
+			s := l.fresh[0]
+			l.fresh = l.fresh[1:]
+			if r := l.over[s]; r != nil && past(s, l.after, l.ascending) && !f(r) {
+				return false
+			}
+		}
+		return true
+	}
+	more, err := true, error(nil)
+	skips := maxSkipped // how many more runs without the prefix are skipped
+	if l.index[0] == stored.KeyHead {
+		skips = maxSkippedHeads
+	}
+	visit := func(s stored.StreamID, head *badger.Item) bool { // head is nil if the index has no heads
+		if !past(s, l.after, l.ascending) {
+			return true
+		}
+		if more = memory(&s); !more {
+			return false
+		}
+		l.after = s
+		if _, known := l.over[s]; known {
+			return true
+		}
+		var r *stored.Run
+		if head != nil {
+			r, err = stored.HeadRunAt(l.Txn, head)
+		} else {
+			r, err = stored.HeadRun(l.Txn, s)
+		}
+		if err == nil {
+			err = ctx.Err()
+		}
+		switch {
+		case err != nil:
+		case r == nil: // deleted
+			if l.prefix != "" {
+				skips--
+			}
+		case l.beyond(r):
+			more = false
+		case !strings.HasPrefix(string(r.ID), l.prefix):
+			skips--
+		default:
+			more = f(r)
+		}
+		return err == nil && more && (l.listed || skips > 0)
+	}
+	if !l.listed {
+		l.walk(visit)
+		if err == nil && more && skips <= 0 {
+			l.listed = true
+			if l.sids, err = prefixed(l.Txn, l.prefix, math.MaxInt); !l.ascending {
+				slices.Reverse(l.sids)
+			}
+		}
+	}
+	for _, s := range l.sids {
+		if !visit(s, nil) {
+			break
+		}
+	}
+	if err == nil && more {
+		memory(nil)
+	}
+	return err
+}
+
+func (l *lister) walk(visit func(s stored.StreamID, head *badger.Item) bool) {
+	from := l.after
+	if from == (stored.StreamID{}) && !l.ascending {
+		from = stored.StreamID(bytes.Repeat([]byte{0xff}, len(from)))
+	}
+	stored.Intersect(l.Txn, append([][]byte{l.index}, l.labels...), from, !l.ascending, func(s [16]byte, head *badger.Item) bool {
+		if l.index[0] != stored.KeyHead {
+			head = nil
+		}
+		return visit(s, head)
+	})
+}
+
+// past reports whether s comes after the cursor. The zero cursor is before all runs.
+func past(s, after stored.StreamID, ascending bool) bool {
+	if after == (stored.StreamID{}) {
+		return true
+	}
+	c := bytes.Compare(s[:], after[:])
+	return ascending == (c > 0) && c != 0
+}

@@ -1,0 +1,96 @@
+package read
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// ListedRun is a run that a lister has found. It can be opened while the lister is open.
+type ListedRun struct {
+	*stored.Run
+	lister  *lister // nil if the head was read alone
+	archive state.ArchiveAccess
+}
+
+// Read opens the run, and returns nil if it was deleted a moment ago. The caller releases it. A run that is completely
+// in Badger is read through the lister's view. So a scan does not take the state's lock, and adds nothing to the caches.
+func (r ListedRun) Read(s *state.State) (*state.RunRead, error) {
+	if r.lister == nil {
+		return readBySID(s, r.SID)
+	}
+	if _, changed := r.lister.over[r.SID]; !changed {
+		return &state.RunRead{Run: r.Run, LogRead: state.LogRead{LogHead: r.LogHead, View: r.lister.Hold(), ArchiveAccess: r.archive}}, nil
+	}
+	return UnlessDeleted(s, r.ID)
+}
+
+// RunSequence is a sequence of runs. It ends after an error.
+type RunSequence = iter.Seq2[ListedRun, error]
+
+// ListRuns returns the runs after a cursor that match q. If among is not nil, it returns only runs with these ids.
+func ListRuns(ctx context.Context, s *state.State, q event.RunQuery, after stored.StreamID, among map[event.RunID]event.Epoch) RunSequence {
+	return func(yield func(ListedRun, error) bool) {
+		l, err := newLister(s, &q, after, among)
+		if err != nil {
+			yield(ListedRun{}, err)
+			return
+		}
+		defer l.Close()
+		var archive state.ArchiveAccess
+		if err = s.Locked(func() error { archive = s.ArchiveAccess(); return nil }); err == nil {
+			err = l.each(ctx, func(r *stored.Run) bool {
+				_, named := among[r.ID]
+				return !matches(r, &q) || among != nil && !named || yield(ListedRun{r, l, archive}, nil)
+			})
+		}
+		if err != nil {
+			yield(ListedRun{}, err)
+		}
+	}
+}
+
+// UnlessDeleted opens a run that has existed. It returns nil if the run was deleted.
+func UnlessDeleted(s *state.State, id event.RunID) (*state.RunRead, error) {
+	read, err := s.ReadRun(id)
+	if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) {
+		return nil, nil
+	}
+	return read, err
+}
+
+// readBySID opens a run that has existed, and adds nothing to the caches. It returns nil if the run was deleted.
+func readBySID(s *state.State, sid stored.StreamID) (read *state.RunRead, err error) {
+	err = s.Locked(func() error {
+		switch r, inMemory := s.MemoryRun(sid); {
+		case !inMemory:
+			read = &state.RunRead{LogRead: state.LogRead{View: s.View(), ArchiveAccess: s.ArchiveAccess()}}
+		case r != nil:
+			read = s.OpenRun(new(*r))
+		}
+		return nil
+	})
+	if read == nil || read.Run != nil {
+		return read, err
+	}
+	if read.Run, err = stored.LiveRun(read.Txn, sid); read.Run == nil || err != nil {
+		read.Release()
+		return nil, err
+	}
+	read.LogHead = read.Run.LogHead
+	return read, nil
+}
+
+// ListedBySID returns the head of a run that has existed. Its Run is nil if the run was deleted.
+func ListedBySID(s *state.State, sid stored.StreamID) (ListedRun, error) {
+	read, err := readBySID(s, sid)
+	if read == nil {
+		return ListedRun{}, err
+	}
+	read.Release()
+	return ListedRun{Run: read.Run}, nil
+}

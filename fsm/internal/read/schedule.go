@@ -1,0 +1,153 @@
+package read
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/timetable"
+)
+
+// ScheduleReader returns the schedules in this node's state, and computes their times. It can be called from any goroutine.
+type ScheduleReader struct{ state *state.State }
+
+// NewScheduleReader returns a reader of the schedules in s.
+func NewScheduleReader(s *state.State) ScheduleReader { return ScheduleReader{s} }
+
+const (
+	// pageOfSchedules and roundOfSchedules limit the sum of [event.SchedulePlan.Size] in one result.
+	pageOfSchedules  = 16 << 20
+	roundOfSchedules = 2 << 20
+
+	shownTimes = 3
+	// unusablePauseMs is how long the leader leaves out a schedule whose times it cannot compute.
+	unusablePauseMs = 60_000
+)
+
+// Schedule returns a schedule, or [event.ErrScheduleNotFound].
+func (rd ScheduleReader) Schedule(id event.ScheduleID) (event.Schedule, error) {
+	rd.state.Mu.RLock()
+	s, now := rd.state.Schedules.Find(id), rd.state.ClockLocked().TimeOfDay()
+	rd.state.Mu.RUnlock()
+	if s == nil {
+		return event.Schedule{}, event.ErrScheduleNotFound
+	}
+	return rd.showSchedule(s, now), nil
+}
+
+// Schedules returns at most limit schedules whose ids begin with prefix, come after cursor, and are accepted by shown.
+func (rd ScheduleReader) Schedules(prefix, cursor string, limit int, shown func(id string) bool) event.SchedulePage {
+	var page event.SchedulePage
+	var found []*stored.Schedule
+	size := 0
+	rd.state.Mu.RLock()
+	now := rd.state.ClockLocked().TimeOfDay()
+	for s := range rd.state.Schedules.From(event.ScheduleID(max(prefix, cursor))) {
+		if !strings.HasPrefix(string(s.ID), prefix) {
+			break
+		}
+		if string(s.ID) == cursor || !shown(string(s.ID)) {
+			continue
+		}
+		if len(found) == limit || size >= pageOfSchedules {
+			page.NextCursor = string(found[len(found)-1].ID)
+			break
+		}
+		found, size = append(found, s), size+s.Size()
+	}
+	rd.state.Mu.RUnlock()
+	page.Schedules = make([]event.Schedule, len(found))
+	for i, s := range found {
+		page.Schedules[i] = rd.showSchedule(s, now)
+	}
+	return page
+}
+
+// showSchedule shows no times if this node cannot compute them.
+func (rd ScheduleReader) showSchedule(s *stored.Schedule, now event.Time) event.Schedule {
+	v := event.Schedule{
+		ID: s.ID, SchedulePlan: s.SchedulePlan, Paused: s.Paused, Next: []event.Time{}, LastRunID: s.LastRun,
+		ExpiresAt: state.ScheduleExpiry(rd.state.AccessKeys, s),
+	}
+	table, next, err := timesOf(s)
+	if err != nil {
+		return v
+	}
+	if !next.After(momentOf(now)) {
+		next = table.After(momentOf(now))
+	}
+	for ; len(v.Next) < shownTimes; next = table.After(next) {
+		v.Next = append(v.Next, timeOf(next))
+	}
+	return v
+}
+
+// DueSchedules returns the commands for at most limit schedules whose next time has come or is not known yet. Only leaders call
+// it. A schedule whose zone this node lacks is reported in unusable, once a minute, and does not affect the others.
+func (rd ScheduleReader) DueSchedules(limit int) (due []event.Command, unusable []error) {
+	found, now := rd.findDue(limit)
+	for _, s := range found {
+		c, err := firing(s, momentOf(now))
+		if err == nil {
+			due = append(due, c)
+			continue
+		}
+		unusable = append(unusable, fmt.Errorf("schedule %q: %w", s.ID, err))
+		rd.state.Mu.Lock()
+		rd.state.Schedules.Postpone(s, now+unusablePauseMs)
+		rd.state.Mu.Unlock()
+	}
+	return due, unusable
+}
+
+func (rd ScheduleReader) findDue(limit int) (found []*stored.Schedule, now event.Time) {
+	rd.state.Mu.RLock()
+	defer rd.state.Mu.RUnlock()
+	if rd.state.Agents.Load().Paused {
+		return nil, 0
+	}
+	now, size := rd.state.ClockLocked().TimeOfDay(), 0
+	for s := range rd.state.Schedules.Due(now) {
+		if found, size = append(found, s), size+s.Size(); len(found) == limit || size >= roundOfSchedules {
+			break
+		}
+	}
+	return found, now
+}
+
+// firing returns the command that brings a schedule up to now. All times that have come get one run, for the latest of them.
+func firing(s *stored.Schedule, now time.Time) (*event.FireSchedule, error) {
+	table, next, err := timesOf(s)
+	if err != nil {
+		return nil, err
+	}
+	c := &event.FireSchedule{ID: s.ID, Version: s.Version, Next: timeOf(next)}
+	if next.After(now) {
+		return c, nil
+	}
+	run, err := s.Run(s.ID, timeOf(table.Latest(next, now)))
+	if s.Owner.Key != "" {
+		run.Sender = &event.Sender{Creator: event.Creator{Key: s.Owner.Key}, Writes: true}
+	}
+	c.Next, c.Run = timeOf(table.After(now)), &run
+	return c, err
+}
+
+// timesOf returns the times of a schedule, and the first one that was neither used nor skipped.
+func timesOf(s *stored.Schedule) (table timetable.Table, next time.Time, err error) {
+	if s.Next != 0 {
+		table, err = timetable.Parse(s.Cron, s.Zone, momentOf(s.Next))
+		return table, momentOf(s.Next), err
+	}
+	since := momentOf(s.Since)
+	if table, err = timetable.Parse(s.Cron, s.Zone, since.Truncate(time.Second)); err != nil {
+		return table, next, err
+	}
+	return table, table.After(since), nil
+}
+
+func momentOf(t event.Time) time.Time { return time.UnixMilli(int64(t)) }
+func timeOf(t time.Time) event.Time   { return event.Time(t.UnixMilli()) }

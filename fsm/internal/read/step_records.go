@@ -1,0 +1,107 @@
+package read
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+)
+
+// maxSearchBytes is how many bytes of events one search for step records reads, unless a single event is larger. So a
+// request ends soon, also in a run with gigabytes of text.
+const maxSearchBytes = 64 << 20
+
+// placeSearchBytes is what it costs to open a run of a thread, counted as bytes of events.
+const placeSearchBytes = 16 << 10
+
+// stepSearch is what one search for step records may still take.
+type stepSearch struct {
+	records, bytes int // of the step records
+	searchBytes    int // of all events
+}
+
+func (q *stepSearch) done() bool { return q.records <= 0 || q.bytes <= 0 || q.searchBytes <= 0 }
+
+// run calls found with a run's step records, beginning at offset from. It returns the offset at which it stopped.
+func (q *stepSearch) run(ctx context.Context, s *state.RunRead, from event.Offset, found func(event.Record)) (next event.Offset, err error) {
+	next = from
+	err = s.EachWhole(ctx, from, func(r event.Record) bool {
+		next = r.Offset + 1
+		q.searchBytes -= len(r.Raw)
+		if event.IsStepRecord(r.Raw) {
+			r.Raw = bytes.Clone(r.Raw) // otherwise each small record keeps its whole segment in memory
+			found(r)
+			q.records--
+			q.bytes -= len(r.Raw)
+		}
+		return !q.done()
+	})
+	return next, err
+}
+
+// StepRecords returns a run's step records with their content, beginning at offset from. Only writers of the run may get
+// them. It returns at most maxRecords, and stops when maxBytes of raw JSON are reached. It also stops after many other
+// events, so a page can be empty although more follow. After the tail the error is an *event.OffsetOutOfRange.
+func (rd *RunReader) StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return event.StepRecordPage{}, err
+	}
+	defer s.Release()
+	page := event.StepRecordPage{Tail: s.Run.Tail}
+	if from > page.Tail {
+		return event.StepRecordPage{}, &event.OffsetOutOfRange{Offset: from, Tail: page.Tail}
+	}
+	q := stepSearch{maxRecords, maxBytes, maxSearchBytes}
+	page.Next, err = q.run(ctx, s, from, func(r event.Record) { page.Records = append(page.Records, r) })
+	return page, rd.state.NoteDamage(err)
+}
+
+// ThreadStepRecords is [RunReader.StepRecords] for the runs of a thread, in order of creation. It skips deleted runs, and
+// does not wait for the end of open ones. more reports whether the thread has events after page.Next.
+func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error) {
+	q := stepSearch{maxRecords, maxBytes, maxSearchBytes}
+	var ahead ThreadPrefetch
+	for page.Next = after; err == nil; err = cmp.Or(err, ctx.Err()) {
+		at := page.Next
+		s, left, readErr := rd.state.ReadPlace(id, at.Ordinal)
+		switch {
+		case readErr != nil:
+			err = readErr
+		case left != nil:
+			page.Next = event.ThreadCursor{Ordinal: at.Ordinal + 1}
+			if left.Purged { // retention may have purged very many
+				page.Next.Ordinal, err = rd.nextRun(ctx, id, page.Next.Ordinal)
+			}
+		case s == nil:
+			return page, false, nil
+		case at.Offset >= s.Run.Tail:
+			s.Release()
+			page.Next = event.ThreadCursor{Ordinal: at.Ordinal + 1}
+		case q.done():
+			s.Release()
+			return page, true, nil
+		default:
+			if err = ahead.Before(ctx, s, at.Offset); err != nil {
+				s.Release()
+				break
+			}
+			q.searchBytes -= placeSearchBytes
+			page.Next.Offset, err = q.run(ctx, s, at.Offset, func(r event.Record) {
+				cursor := event.ThreadCursor{Ordinal: at.Ordinal, Offset: r.Offset + 1}
+				page.Records = append(page.Records, event.ThreadRecord{Run: s.Run.ID, Cursor: cursor, Record: r})
+			})
+			if page.Next.Offset >= s.Run.Tail {
+				page.Next = event.ThreadCursor{Ordinal: at.Ordinal + 1}
+			}
+			s.Release()
+			if errors.Is(err, state.ErrDeletedMeanwhile) {
+				err = nil // the next round skips the run
+			}
+		}
+	}
+	return page, false, rd.state.NoteDamage(err)
+}

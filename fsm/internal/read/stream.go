@@ -1,0 +1,70 @@
+package read
+
+import (
+	"context"
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+)
+
+// StreamReader returns the state and the messages of plain streams. Each answer shows this node's state at one moment,
+// which can be behind the committed state. It can be called from any goroutine.
+type StreamReader struct {
+	state   *state.State
+	watches *state.Watches
+}
+
+// NewStreamReader returns a reader of the plain streams in s.
+func NewStreamReader(s *state.State, w *state.Watches) StreamReader { return StreamReader{s, w} }
+
+// Stream returns the current state of the plain stream with that name. The error is event.ErrStreamNotFound if there is
+// none or its time is over, and event.ErrStreamGone if it was deleted while forks read it.
+func (rd *StreamReader) Stream(_ context.Context, name event.StreamName) (v event.Stream, err error) {
+	err = rd.state.Look(func() error {
+		s, err := rd.state.ReadableStream(name)
+		if err == nil {
+			v = s.View(rd.state.ClocksNow())
+		}
+		return err
+	})
+	return v, rd.state.NoteDamage(err)
+}
+
+// WatchStream returns a watch for the stream with that name, which does not have to exist yet. It wakes after an
+// append, a close, a creation, a deletion and a restore.
+func (rd *StreamReader) WatchStream(name event.StreamName) *state.Watch {
+	return rd.watches.Watch(state.WatchedStream(name))
+}
+
+// Messages reads consecutive messages, beginning at offset from. It returns at most maxMessages, and stops when
+// maxBytes are reached. But if there is a message, it returns at least one. At the tail the page is empty. After the
+// tail the error is an *event.OffsetOutOfRange. The other errors are those of [StreamReader.Stream]. The messages are
+// from one moment. Their bytes must not be changed.
+func (rd *StreamReader) Messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
+	for tries := 0; ; tries++ {
+		page, err := rd.messages(ctx, name, from, maxMessages, maxBytes)
+		if !errors.Is(err, state.ErrDeletedMeanwhile) || tries == state.MaxThreadTries { // otherwise the next try finds the stream deleted or replaced
+			return page, err
+		}
+	}
+}
+
+func (rd *StreamReader) messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
+	s, parts, err := rd.state.ReadStream(name)
+	if err != nil {
+		return event.StreamPage{}, rd.state.NoteDamage(err)
+	}
+	defer parts.Close()
+	if from > s.Tail {
+		return event.StreamPage{}, &event.OffsetOutOfRange{Offset: from, Tail: s.Tail}
+	}
+	page := event.StreamPage{Tail: s.Tail, Closed: s.Closed, Generation: s.Generation()}
+	err = parts.Each(ctx, from, func(r event.Record) bool {
+		page.Messages = append(page.Messages, r)
+		maxMessages--
+		maxBytes -= len(r.Raw)
+		return maxMessages > 0 && maxBytes > 0
+	})
+	return page, rd.state.NoteDamage(err)
+}

@@ -1,0 +1,73 @@
+package read
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// SubscriptionReader returns the state of subscriptions on this node, which can be behind the committed state. It can
+// be called from any goroutine.
+type SubscriptionReader struct {
+	state   *state.State
+	watches *state.Watches
+}
+
+// NewSubscriptionReader returns a reader of the subscriptions in s.
+func NewSubscriptionReader(s *state.State, w *state.Watches) SubscriptionReader {
+	return SubscriptionReader{s, w}
+}
+
+// Subscription returns a subscription, or event.ErrSubscriptionNotFound.
+func (rd *SubscriptionReader) Subscription(_ context.Context, id event.SubscriptionID) (event.Subscription, error) {
+	rd.state.Mu.RLock()
+	defer rd.state.Mu.RUnlock()
+	s := rd.state.Subs.Find(id)
+	if s == nil {
+		return event.Subscription{}, event.ErrSubscriptionNotFound
+	}
+	return *s.View(), nil
+}
+
+// WokenWebhooks returns the webhook subscriptions with a current wake. There are none while all agents are paused.
+func (rd *SubscriptionReader) WokenWebhooks() []event.Subscription {
+	rd.state.Mu.RLock()
+	defer rd.state.Mu.RUnlock()
+	if rd.state.Agents.Load().Paused {
+		return nil
+	}
+	var woken []event.Subscription
+	for _, s := range rd.state.Subs.List {
+		if s.Config.Type == event.SubscriptionWebhook && s.WakeID != "" {
+			woken = append(woken, *s.View())
+		}
+	}
+	return woken
+}
+
+// ReadyWebhooks returns the subscriptions to ready runs, except those for paused agents.
+func (rd *SubscriptionReader) ReadyWebhooks() (all []event.Subscription) {
+	rd.state.Mu.RLock()
+	defer rd.state.Mu.RUnlock()
+	for _, s := range rd.state.Subs.List {
+		if ready := s.Config.Ready; ready != nil && !rd.state.Agents.Load().Of(ready.Agent).Paused {
+			all = append(all, *s.View())
+		}
+	}
+	return all
+}
+
+// SigningKeys returns the cluster's keys for subscriptions. Before the first subscription, ok is false.
+func (rd *SubscriptionReader) SigningKeys() (keys event.SigningKeys, ok bool) {
+	rd.state.Mu.RLock()
+	defer rd.state.Mu.RUnlock()
+	return stored.OrZero(rd.state.Subs.Keys), rd.state.Subs.Keys != nil
+}
+
+// WatchSubscriptions returns a watch that wakes when a subscription has changed. The loop that delivers webhooks uses
+// it.
+func (rd *SubscriptionReader) WatchSubscriptions() *state.Watch {
+	return rd.watches.Watch(state.WatchedSubscriptions)
+}

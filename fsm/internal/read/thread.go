@@ -1,0 +1,198 @@
+package read
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// ThreadReader returns the state of threads, lists them, and reads their events run by run. Each answer shows this
+// node's state at one moment, which can be behind the committed state. An unknown thread is returned as an empty one.
+// ThreadReader can be called from any goroutine.
+type ThreadReader struct {
+	state   *state.State
+	watches *state.Watches
+}
+
+// NewThreadReader returns a reader of the threads in s.
+func NewThreadReader(s *state.State, w *state.Watches) ThreadReader { return ThreadReader{s, w} }
+
+// WatchThread returns a watch that wakes after an append to a run of the thread, and when a run is created or deleted.
+func (rd *ThreadReader) WatchThread(id event.ThreadID) *state.Watch {
+	return rd.watches.Watch(state.WatchedThread(id))
+}
+
+// ThreadQueue returns the runs that wait for the thread, the oldest first.
+func (rd *ThreadReader) ThreadQueue(id event.ThreadID) []event.RunID {
+	rd.state.Mu.RLock()
+	defer rd.state.Mu.RUnlock()
+	return rd.state.OpenRuns.Queued(id)
+}
+
+// ThreadRuns returns the thread's runs in order of creation.
+func (rd *ThreadReader) ThreadRuns(ctx context.Context, thread event.ThreadID) ([]event.RunID, error) {
+	var ids []event.RunID
+	err := EachRun(ctx, rd.state, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) bool {
+		if r.Thread == thread {
+			ids = append(ids, r.ID)
+		}
+		return true
+	})
+	return ids, rd.state.NoteDamage(err)
+}
+
+// Thread returns a thread at one moment; see [event.ThreadView]. It is no error if the thread has no runs. If q.Head is
+// not a run of the thread, the error is [event.ErrRunNotFound] or [event.ErrRunDeleted]. If q.Before does not come from
+// a view, it is [event.ErrBadCursor].
+func (rd *ThreadReader) Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error) {
+	for tries := 0; ; tries++ {
+		v, err := rd.threadOnce(ctx, id, q)
+		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
+			return v, rd.state.NoteDamage(err)
+		}
+	}
+}
+
+func (rd *ThreadReader) threadOnce(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error) {
+	var wanted wantedEvents
+	defer wanted.release()
+	v, err := rd.viewThread(ctx, id, q, &wanted)
+	if err == nil {
+		err = wanted.finish(ctx)
+	}
+	return v, err
+}
+
+// viewThread returns the thread without the values from events that are only in the archive. It adds those to wanted.
+func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q event.ThreadQuery, wanted *wantedEvents) (v event.ThreadView, err error) {
+	v.ThreadID = id
+	before := uint64(1<<64 - 1)
+	if q.Before != "" {
+		if before, err = strconv.ParseUint(q.Before, 10, 64); err != nil {
+			return v, event.ErrBadCursor
+		}
+	}
+	t, err := NewThreadMoment(rd.state, id)
+	if err != nil {
+		return v, err
+	}
+	defer t.Close()
+	if t.wanted = wanted; t.head.Metadata != "" {
+		v.Metadata = []byte(t.head.Metadata)
+	}
+	if v.Cursor, err = t.cursor(); err != nil {
+		return v, err
+	}
+	for _, o := range slices.Backward(t.open) {
+		if !slices.Contains(t.queued, o.SID) {
+			v.ActiveRun, err = t.active(o.SID)
+			break
+		}
+	}
+	if err == nil {
+		v.Queued, err = t.viewQueue(ctx)
+	}
+	if err != nil {
+		return v, err
+	}
+	page, chain, err := t.page(ctx, &q, before)
+	if err != nil {
+		return v, err
+	}
+	v.NextCursor = page.next
+	if v.Runs, err = t.viewRuns(ctx, page.runs); err != nil {
+		return v, err
+	}
+	v.Interrupts, err = t.ViewInterrupts(ctx, chain)
+	return v, err
+}
+
+// threadPage is a page of a thread's runs or of a chain of parents, the newest first.
+type threadPage struct {
+	runs []*stored.Run
+	next string // where the next page begins; empty on the last page
+}
+
+// page collects the runs that come after the one at place before. With q.Head it also returns all runs of that chain.
+// Only their interrupts count. Without q.Head it returns nil: all interrupts count.
+func (t *ThreadMoment) page(ctx context.Context, q *event.ThreadQuery, before uint64) (p threadPage, chain map[stored.StreamID]bool, err error) {
+	limit := min(q.Limit, event.MaxRunLimit)
+	if limit <= 0 {
+		limit = event.DefaultRunLimit
+	}
+	if q.Head != "" {
+		chain = make(map[stored.StreamID]bool)
+	}
+	passed := q.Before == ""
+	err = t.Each(ctx, q.Head, func(r *stored.Run) bool {
+		if chain != nil {
+			chain[r.SID] = true
+		}
+		if chain == nil && uint64(r.Ordinal) >= before {
+			return true
+		}
+		if chain != nil && !passed {
+			passed = uint64(r.Ordinal) == before
+			return true
+		}
+		if len(p.runs) == limit {
+			p.next = strconv.FormatUint(uint64(p.runs[limit-1].Ordinal), 10)
+			return chain != nil
+		}
+		p.runs = append(p.runs, r)
+		return true
+	})
+	return p, chain, err
+}
+
+// viewRuns returns runs as a page lists them: with the values from their terminal events, but without their open
+// messages and calls.
+func (t *ThreadMoment) viewRuns(ctx context.Context, runs []*stored.Run) (views []event.Run, err error) {
+	interrupts, err := t.AllInterrupts()
+	if err != nil {
+		return nil, err
+	}
+	pending := countPending(interrupts, t.timeOfDay)
+	views = slices.Grow(views, len(runs))[:len(runs)]
+	for i, r := range runs {
+		v := &views[i]
+		*v = *t.state.ViewOf(r)
+		v.Open = nil
+		if pending.show(v); v.Ended {
+			if err := t.want(ctx, r.SID, r.Terminal, func(raw []byte) { fillTerminal(v, raw) }); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return views, nil
+}
+
+// viewQueue returns the runs that wait for the thread.
+func (t *ThreadMoment) viewQueue(ctx context.Context) (views []event.QueuedRun, err error) {
+	views = slices.Grow(views, len(t.queued))[:len(t.queued)]
+	for i, sid := range t.queued {
+		r, err := t.run(sid)
+		if err != nil {
+			return nil, err
+		}
+		v := &views[i]
+		v.Run, v.Messages = *r.View(), []byte("[]")
+		v.Open = nil
+		err = t.want(ctx, sid, 0, func(raw []byte) {
+			if messages := gjson.GetBytes(raw, "input.messages"); messages.IsArray() {
+				v.Messages = []byte(messages.Raw)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return views, nil
+}

@@ -1,0 +1,145 @@
+package read
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// maxCandidates is how many threads or runs a filter takes from an index. If it has more, a page is sooner full by reading the
+// threads in their order.
+const maxCandidates = 5000
+
+// FilterThreads is [ThreadReader.Threads] for the threads that a filter selects.
+func (rd *ThreadReader) FilterThreads(ctx context.Context, f event.ThreadFilter, limit int, cursor string) (page []event.ThreadSummary, next string, err error) {
+	if limit <= 0 {
+		limit = event.DefaultRunLimit
+	}
+	var after *stored.ActiveAt
+	if cursor != "" {
+		at, err := stored.ParseActiveAt(cursor)
+		if err != nil {
+			return nil, "", err
+		}
+		after = &at
+	}
+	if f.Until != nil && (after == nil || after.Time >= *f.Until) {
+		after = &stored.ActiveAt{Time: *f.Until, Thread: stored.Fingerprint(bytes.Repeat([]byte{0xff}, 16))}
+	}
+	page, next, err = filterThreads(ctx, rd.state, &f, min(limit, event.MaxRunLimit), after)
+	return page, next, rd.state.NoteDamage(err)
+}
+
+func filterThreads(ctx context.Context, s *state.State, f *event.ThreadFilter, limit int, after *stored.ActiveAt) (page []event.ThreadSummary, next string, err error) {
+	among, err := candidateThreads(ctx, s, f)
+	if err != nil {
+		return nil, "", err
+	}
+	for batch := limit; ; batch = min(4*batch, event.MaxRunLimit) {
+		l := threadLister{prefix: f.Prefix, limit: batch, after: after, among: among, byID: among != nil}
+		threads, more, err := l.read(ctx, s)
+		if err != nil {
+			return nil, "", err
+		}
+		for _, t := range threads {
+			if f.Since != nil && t.LastActivity < *f.Since {
+				return page, "", nil
+			}
+			wanted, err := completeThread(s, f, &t)
+			switch {
+			case err != nil:
+				return nil, "", err
+			case wanted && len(page) == limit:
+				return page, after.String(), nil
+			case wanted:
+				page = append(page, t)
+			}
+			after = &stored.ActiveAt{Time: t.LastActivity, Thread: stored.FingerprintOf(t.ThreadID)}
+		}
+		if more == "" || len(page) == limit {
+			return page, more, nil
+		}
+	}
+}
+
+// completeThread adds the metadata to a listed thread, and reports whether the filter selects the thread.
+func completeThread(s *state.State, f *event.ThreadFilter, t *event.ThreadSummary) (wanted bool, err error) {
+	var head stored.ThreadHead
+	if err := s.Look(func() (err error) { head, err = s.FindThread(t.ThreadID); return err }); err != nil {
+		return false, err
+	}
+	if head.Metadata != "" {
+		t.Metadata = []byte(head.Metadata)
+	}
+	if wanted = f.Metadata.Match(t.Metadata); !wanted || f.Agent == "" {
+		return wanted, nil
+	}
+	for n := head.Next; n > 0 && head.Live > 0 && err == nil; n-- {
+		var newest *state.RunRead
+		if newest, _, err = s.ReadPlace(t.ThreadID, n-1); newest != nil {
+			defer newest.Release()
+			return newest.Run.Agent() == f.Agent, err
+		}
+	}
+	return false, err
+}
+
+// candidateThreads returns a small set that has all threads which the filter selects, or nil if it knows none.
+func candidateThreads(ctx context.Context, s *state.State, f *event.ThreadFilter) (among map[event.ThreadID]bool, err error) {
+	if !f.Metadata.IsZero() {
+		if among, err = labelledThreads(s, f.Metadata); among != nil || err != nil {
+			return among, err
+		}
+	}
+	if f.Agent == "" {
+		return nil, nil
+	}
+	among, seen := make(map[event.ThreadID]bool), 0
+	for r, err := range ListRuns(ctx, s, event.RunQuery{Agent: f.Agent}, stored.StreamID{}, nil) {
+		if seen++; err != nil || seen > maxCandidates {
+			return nil, err
+		}
+		among[r.Thread] = true
+	}
+	return among, nil
+}
+
+// labelledThreads is candidateThreads for metadata.
+func labelledThreads(s *state.State, labels event.Labels) (among map[event.ThreadID]bool, err error) {
+	among = make(map[event.ThreadID]bool)
+	var view *stored.View
+	err = s.Look(func() error {
+		for _, o := range s.Overlays() {
+			for id, t := range o.Threads {
+				if t.Metadata != t.WasMetadata {
+					among[id] = true
+				}
+			}
+		}
+		view = s.View()
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer view.Close()
+	if whole, err := stored.HasLabels(view.Txn); !whole {
+		return nil, err
+	}
+	stored.Intersect(view.Txn, stored.ThreadIndexes(labels), [16]byte{}, false, func(_ [16]byte, item *badger.Item) bool {
+		var id []byte
+		id, err = badgerdb.Get(view.Txn, item.KeyCopy(nil))
+		among[event.ThreadID(id)] = true
+		return err == nil && len(among) <= maxCandidates
+	})
+	if err != nil || len(among) > maxCandidates {
+		return nil, err
+	}
+	return among, nil
+}

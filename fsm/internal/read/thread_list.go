@@ -1,0 +1,327 @@
+package read
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// Threads lists the threads that have runs and whose ids begin with prefix. The thread with the latest activity comes
+// first. For a thread with an open run, this is the latest event of that run. For other threads, it is the latest
+// creation or end of a run. next is the cursor of the next page. It is empty on the last page. If a cursor does not
+// come from a list, the error is [event.ErrBadCursor]. A page shows one moment. If a thread was active between two
+// pages, it can be missing or listed twice.
+func (rd *ThreadReader) Threads(ctx context.Context, prefix string, limit int, cursor string) (page []event.ThreadSummary, next string, err error) {
+	return rd.FilterThreads(ctx, event.ThreadFilter{Prefix: prefix}, limit, cursor)
+}
+
+// read returns the page, and the cursor of the next one.
+func (l *threadLister) read(ctx context.Context, s *state.State) (page []event.ThreadSummary, next string, err error) {
+	for most := l.limit + 1; ; {
+		enough, err := l.gather(ctx, s, most)
+		switch {
+		case errors.Is(err, errFlushed):
+		case errors.Is(err, errManySkipped):
+			l.byID = true
+		case err != nil:
+			return nil, "", err
+		case !enough:
+			most *= 4
+		default:
+			return l.page, l.next, nil
+		}
+	}
+}
+
+// threadLister collects one page of threads. Badger's index is sorted by the latest creation or end of a run. The index
+// is outdated for threads with open runs and for threads that have changed since the last flush. Their places are known
+// in memory.
+type threadLister struct {
+	prefix string
+	limit  int
+	after  *stored.ActiveAt        // nil: from the first thread
+	among  map[event.ThreadID]bool // only these threads; nil: all
+
+	// A list with a prefix first reads the threads in its order, because its own are often among the newest. When it has
+	// skipped too many, it looks up all threads with the prefix by their ids, and sorts them. So the cost does not depend
+	// on how many other threads there are: see maxNamedThreads for the exception.
+	byID  bool
+	known bool             // ids is complete
+	ids   []event.ThreadID // that threads in Badger with the prefix can have
+
+	page []event.ThreadSummary
+	next string
+}
+
+// listedThread is a thread that can be on the page.
+type listedThread struct {
+	at   stored.ActiveAt
+	id   event.ThreadID
+	runs uint64 // 0: not known yet
+	open []event.RunID
+}
+
+func (l *threadLister) wants(at stored.ActiveAt, id event.ThreadID) bool {
+	return (l.after == nil || at.Compare(*l.after) > 0) && l.named(id)
+}
+
+// named reports whether the list wants a thread with that id.
+func (l *threadLister) named(id event.ThreadID) bool {
+	return strings.HasPrefix(string(id), l.prefix) && (l.among == nil || l.among[id])
+}
+
+// maxSkippedThreads is how many threads without the prefix a list skips.
+const maxSkippedThreads = 1000
+
+// maxNamedThreads is how many ids a list looks up. If more ids have the prefix, the list reads the threads in its order,
+// because a page is then sooner full than all of these threads are read.
+const maxNamedThreads = 20_000
+
+var (
+	// errFlushed says that a flush ended during the read.
+	errFlushed = errors.New("fsm: a flush came by")
+	// errManySkipped says that the threads must be looked up by their ids.
+	errManySkipped = errors.New("fsm: many threads lack the prefix")
+)
+
+// gather collects the page. It reads at most most threads from Badger, without the state's lock, and reports whether
+// they were enough. If no flush ends before it reads from memory, both parts are from the same moment.
+func (l *threadLister) gather(ctx context.Context, s *state.State, most int) (enough bool, err error) {
+	var view *stored.View
+	if err := s.Look(func() error { view = s.View(); return nil }); err != nil {
+		return false, err
+	}
+	defer view.Close()
+	stored, err := l.stored(ctx, s, view, most)
+	if err != nil {
+		return false, err
+	}
+	var threads []listedThread
+	err = s.Look(func() error {
+		if s.Latest != view {
+			return errFlushed
+		}
+		if threads, err = l.resident(s); err != nil {
+			return err
+		}
+		for _, t := range stored {
+			if !threadMoved(s, t.id) {
+				threads = append(threads, t)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return false, err
+	}
+	threads = inOrder(threads)
+	if len(stored) == most { // there can be more threads after the last one
+		last := stored[most-1].at
+		threads = slices.DeleteFunc(threads, func(t listedThread) bool { return t.at.Compare(last) > 0 })
+		if len(threads) <= l.limit {
+			return false, nil
+		}
+	}
+	return true, l.summarize(view.Txn, threads)
+}
+
+// inOrder sorts threads for the list. An open thread can be there twice.
+func inOrder(threads []listedThread) []listedThread {
+	slices.SortFunc(threads, func(a, b listedThread) int { return a.at.Compare(b.at) })
+	return slices.CompactFunc(threads, func(a, b listedThread) bool { return a.at == b.at })
+}
+
+// stored returns the next threads in Badger, at most most.
+func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.View, most int) (threads []listedThread, err error) {
+	skips := maxSkippedThreads
+	if l.byID {
+		if l.among != nil {
+			l.ids, l.known = slices.Collect(maps.Keys(l.among)), true
+		} else if l.ids, l.known, err = view.Store.ThreadIDs(view.Txn, l.prefix, maxNamedThreads); err != nil {
+			return nil, err
+		}
+		if l.known {
+			threads, err = l.lookUp(ctx, s, view)
+			return threads[:min(len(threads), most)], err
+		}
+		skips = math.MaxInt
+	}
+	var from []byte
+	if l.after != nil {
+		from = stored.ActivityKey(l.after.Time, l.after.Thread)
+	}
+	err = badgerdb.ScanFrom(view.Txn, []byte{stored.KeyActivity}, from, func(key, id []byte) (bool, error) {
+		at := stored.ActiveAt{Time: event.Time(^binary.BigEndian.Uint64(key[1:])), Thread: stored.Fingerprint(key[9:])}
+		if l.wants(at, event.ThreadID(id)) {
+			threads = append(threads, listedThread{at: at, id: event.ThreadID(id)})
+		} else if !l.named(event.ThreadID(id)) {
+			skips--
+		}
+		if skips < 0 {
+			return false, errManySkipped
+		}
+		return len(threads) < most, ctx.Err()
+	})
+	return threads, err
+}
+
+// lookUp returns all threads in Badger that the list wants, in its order.
+func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.View) (threads []listedThread, err error) {
+	heads := make(map[event.ThreadID]stored.ThreadHead, len(l.ids))
+	keep := len(l.ids) <= state.CachedThreads/4 // then the next page finds them in memory
+	if keep {
+		err = s.Look(func() error {
+			for _, id := range l.ids {
+				if head, ok := s.Cache.Threads.Get(id); ok {
+					heads[id] = head
+				}
+			}
+			return nil
+		})
+	}
+	read := make(map[event.ThreadID]stored.ThreadHead)
+	for _, id := range l.ids {
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err != nil {
+			return nil, err
+		}
+		fp := stored.FingerprintOf(id)
+		head, found := heads[id]
+		if !found {
+			if head, found, err = stored.FindThread(view.Txn, fp); found {
+				read[id] = head
+			}
+		}
+		if at := (stored.ActiveAt{Time: head.Activity, Thread: fp}); found && head.Live > 0 && l.wants(at, id) {
+			threads = append(threads, listedThread{at: at, id: id, runs: head.Live})
+		}
+	}
+	if err == nil && keep {
+		err = s.Look(func() error {
+			for id, head := range read {
+				if s.Latest == view { // otherwise it can be older than what a flush has put into the cache
+					s.Cache.Threads.Add(id, head)
+				}
+			}
+			return nil
+		})
+	}
+	return inOrder(threads), err
+}
+
+// resident returns the first threads whose places are known in memory. The caller must hold the state's lock.
+func (l *threadLister) resident(s *state.State) (threads []listedThread, err error) {
+	if l.known && len(l.ids) < len(s.OpenRuns.ByThread) {
+		threads = l.openNamed(s)
+	} else if threads, err = l.open(s); err != nil {
+		return nil, err
+	}
+	changed := make(map[event.ThreadID]bool)
+	for _, o := range s.Overlays() {
+		for id, t := range o.Threads {
+			if !l.named(id) {
+				continue
+			}
+			at := stored.ActiveAt{Time: t.Activity, Thread: stored.FingerprintOf(id)}
+			if !changed[id] && t.Live > 0 && s.OpenRuns.ByThread[id] == nil && l.wants(at, id) {
+				threads = append(threads, listedThread{at: at, id: id, runs: t.Live})
+			}
+			changed[id] = true
+		}
+	}
+	return threads, nil
+}
+
+// open returns the first threads with open runs.
+func (l *threadLister) open(s *state.State) (threads []listedThread, err error) {
+	skipped := 0
+	for e := s.OpenRuns.Recent.Front(); e != nil; e = e.Next() {
+		t := e.Value.(*stored.OpenThread)
+		if n := len(threads); n > l.limit && t.At.Time < threads[n-1].at.Time {
+			break // threads with the same time are in no order
+		}
+		if l.wants(t.At, t.ID) {
+			threads = append(threads, openThread(s, t))
+		} else if !l.named(t.ID) {
+			skipped++
+		}
+		if skipped > maxSkippedThreads && !l.byID {
+			return nil, errManySkipped
+		}
+	}
+	return threads, nil
+}
+
+// openNamed returns the threads with open runs: those in Badger by their ids, and those that have changed since.
+func (l *threadLister) openNamed(s *state.State) (threads []listedThread) {
+	add := func(id event.ThreadID) {
+		if t := s.OpenRuns.ByThread[id]; t != nil && l.wants(t.At, id) {
+			threads = append(threads, openThread(s, t))
+		}
+	}
+	for _, id := range l.ids {
+		add(id)
+	}
+	for _, o := range s.Overlays() {
+		for id := range o.Threads {
+			add(id)
+		}
+	}
+	return threads
+}
+
+func openThread(s *state.State, t *stored.OpenThread) listedThread {
+	listed := listedThread{at: t.At, id: t.ID}
+	if head, known := s.MemoryThread(t.ID); known {
+		listed.runs = head.Live
+	}
+	for _, r := range t.Runs {
+		listed.open = append(listed.open, r.ID)
+	}
+	return listed
+}
+
+// threadMoved reports whether a thread's place differs from that in Badger. The caller must hold the lock.
+func threadMoved(s *state.State, id event.ThreadID) bool {
+	if s.OpenRuns.ByThread[id] != nil {
+		return true
+	}
+	for _, o := range s.Overlays() {
+		if o.Threads[id] != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// summarize puts the first threads on the page.
+func (l *threadLister) summarize(txn *badger.Txn, threads []listedThread) error {
+	if len(threads) > l.limit {
+		threads = threads[:l.limit]
+		l.next = threads[l.limit-1].at.String()
+	}
+	for _, t := range threads {
+		if t.runs == 0 {
+			head, err := stored.GetThread(txn, t.at.Thread)
+			if err != nil {
+				return err
+			}
+			t.runs = head.Live
+		}
+		l.page = append(l.page, event.ThreadSummary{ThreadID: t.id, Runs: t.runs, LastActivity: t.at.Time, ActiveRuns: append([]event.RunID{}, t.open...)})
+	}
+	return nil
+}

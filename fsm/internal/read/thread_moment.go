@@ -1,0 +1,252 @@
+package read
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// ThreadMoment gives access to a thread at one moment: copies from the overlays, and a view of Badger that was opened
+// under the same lock. The caller closes it.
+type ThreadMoment struct {
+	state      *state.State // the current state, which can be newer
+	id         event.ThreadID
+	fp         stored.Fingerprint
+	head       stored.ThreadHead
+	runs       map[stored.StreamID]*stored.Run        // copies; nil if deleted
+	chunks     map[stored.StreamID]state.MemoryChunks // of those runs
+	places     map[event.Ordinal]stored.Placed
+	interrupts map[stored.Fingerprint]*stored.Interrupt
+	open       []*stored.OpenRun // in order of creation
+	queued     []stored.StreamID // those of them that wait for the thread
+	timeOfDay  event.Time
+	archive    state.ArchiveAccess
+	wanted     *wantedEvents // events that are read after the view is closed
+	*stored.View
+}
+
+// NewThreadMoment opens a thread as it is now. The caller must not hold the state's lock.
+func NewThreadMoment(s *state.State, id event.ThreadID) (*ThreadMoment, error) {
+	t := &ThreadMoment{state: s, id: id, fp: stored.FingerprintOf(id), runs: make(map[stored.StreamID]*stored.Run), chunks: make(map[stored.StreamID]state.MemoryChunks),
+		places: make(map[event.Ordinal]stored.Placed), interrupts: make(map[stored.Fingerprint]*stored.Interrupt)}
+	err := s.Look(func() (err error) {
+		if t.head, err = s.FindThread(id); err != nil {
+			return err
+		}
+		overlays := s.Overlays()
+		for i := len(overlays) - 1; i >= 0; i-- {
+			t.lay(overlays[i])
+		}
+		for sid, r := range t.runs {
+			if r != nil {
+				t.chunks[sid] = s.ChunksOf(sid)
+			}
+		}
+		t.open = slices.Clone(s.OpenRuns.InThread(id))
+		for _, o := range t.open {
+			if o.Queued() {
+				t.queued = append(t.queued, o.SID)
+			}
+		}
+		t.View, t.archive, t.timeOfDay = s.View(), s.ArchiveAccess(), s.ClockLocked().TimeOfDay()
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+func (t *ThreadMoment) lay(o *stored.Overlay) {
+	for s, r := range o.Runs {
+		switch {
+		case r == nil:
+			t.runs[s] = nil
+		case r.Thread == t.id:
+			own := *r
+			t.runs[s] = &own
+		}
+	}
+	for at, p := range o.Places {
+		if at.Thread == t.fp {
+			t.places[at.Ordinal] = p
+		}
+	}
+	for id, i := range o.Interrupts[t.fp] {
+		t.interrupts[id] = i
+	}
+}
+
+// at returns the run at a place, nil if it was deleted.
+func (t *ThreadMoment) at(n event.Ordinal) (*stored.Run, error) {
+	p, ok := t.places[n]
+	if !ok {
+		var err error
+		if p, err = stored.GetPlace(t.Txn, stored.Place{Thread: t.fp, Ordinal: n}); err != nil {
+			return nil, err
+		}
+	}
+	if p.Gone() {
+		return nil, nil
+	}
+	return t.run(p.SID)
+}
+
+func (t *ThreadMoment) run(s stored.StreamID) (*stored.Run, error) {
+	if r, ok := t.runs[s]; ok {
+		return r, nil
+	}
+	return stored.HeadRun(t.Txn, s)
+}
+
+// cursor returns the thread's current position. This is the tail of the first open run, because all later events come
+// after the end of this run. If no run is open, it is the end of the last run that was not skipped. So a
+// reader of the thread's events reaches the cursor.
+func (t *ThreadMoment) cursor() (event.ThreadCursor, error) {
+	if len(t.open) > 0 {
+		r, err := t.run(t.open[0].SID)
+		if err != nil || r == nil {
+			return event.ThreadCursor{}, err
+		}
+		return event.ThreadCursor{Ordinal: r.Ordinal, Offset: r.Tail}, nil
+	}
+	if t.head.Next == 0 {
+		return event.ThreadCursor{}, nil
+	}
+	last := t.head.Next - 1
+	r, err := t.at(last)
+	if err != nil || r == nil {
+		return event.ThreadCursor{Ordinal: t.head.Next}, err
+	}
+	end := event.ThreadCursor{Ordinal: last, Offset: r.Tail}
+	for r.Dispatch.Unheard() && r.Ordinal > 0 {
+		if r, err = t.at(r.Ordinal - 1); err != nil || r == nil {
+			return end, err
+		}
+	}
+	return event.ThreadCursor{Ordinal: r.Ordinal, Offset: r.Tail}, nil
+}
+
+// Each calls f with the thread's runs, the newest first, until f returns false. With head, it uses only the chain of
+// parents that ends there. If head is not a run of the thread, the error is RunNotFound or RunDeleted.
+func (t *ThreadMoment) Each(ctx context.Context, head event.RunID, f func(*stored.Run) bool) error {
+	if head != "" {
+		return t.chain(ctx, head, f)
+	}
+	// There can be many places of purged runs before the oldest run.
+	for n, left := t.head.Next, t.head.Live; n > 0 && left > 0; n-- {
+		r, err := t.at(n - 1)
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err != nil {
+			return err
+		}
+		if r == nil {
+			continue
+		}
+		if left--; !f(r) {
+			return nil
+		}
+	}
+	return nil
+}
+
+func (t *ThreadMoment) chain(ctx context.Context, head event.RunID, f func(*stored.Run) bool) error {
+	seen := make(map[event.RunID]bool)
+	for id := head; id != "" && !seen[id]; {
+		seen[id] = true
+		r, err := t.named(id)
+		if err == nil {
+			err = ctx.Err()
+		}
+		switch {
+		case id != head && (errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted)):
+			return nil // the chain stops here
+		case err != nil:
+			return err
+		case !f(r):
+			return nil
+		}
+		id = r.Parent
+	}
+	return nil
+}
+
+// named returns the thread's run with that id.
+func (t *ThreadMoment) named(id event.RunID) (*stored.Run, error) {
+	var n stored.NameEntry
+	err := t.state.Look(func() (err error) { n, err = t.state.FindName(id); return err })
+	if err != nil {
+		return nil, err
+	}
+	r, ok := t.runs[n.SID]
+	if !ok {
+		// The name is from now, the other data is older: a run that was created in between is not there yet.
+		_, err := t.Txn.Get(stored.LogKey(stored.KeyHead, n.SID))
+		if errors.Is(err, badger.ErrKeyNotFound) {
+			if n.Deleted { // a state that came from an export has no heads of deleted runs
+				return nil, n.Gone()
+			}
+			return nil, event.ErrRunNotFound
+		}
+		if r, err = stored.HeadRun(t.Txn, n.SID); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case r == nil:
+		return nil, n.Gone()
+	case r.Thread != t.id:
+		return nil, event.ErrRunNotFound
+	}
+	return r, nil
+}
+
+// active returns an open run with its open messages and calls.
+func (t *ThreadMoment) active(s stored.StreamID) (*event.Run, error) {
+	r, err := t.run(s)
+	if err != nil || r == nil {
+		return nil, err
+	}
+	if len(r.OpenSeqs) > 0 {
+		own := *r
+		r = &own
+		if err := stored.GetSpans(t.Txn, r); err != nil {
+			return nil, err
+		}
+	}
+	return t.state.ViewOf(r), nil
+}
+
+// want passes one event of a run of the thread to use, unless the run was deleted. If the run is only in the archive,
+// this happens later: see [wantedEvents].
+func (t *ThreadMoment) want(ctx context.Context, sid stored.StreamID, offset event.Offset, use func(raw []byte)) error {
+	r, err := t.run(sid)
+	if err != nil || r == nil {
+		return err
+	}
+	return t.wanted.add(ctx, r, state.LogRead{LogHead: r.LogHead, Chunks: t.chunks[sid], View: t.View, ArchiveAccess: t.archive}, offset, use)
+}
+
+// AllInterrupts returns all interrupts that the thread remembers, by the hash of their ids.
+func (t *ThreadMoment) AllInterrupts() (map[stored.Fingerprint]*stored.Interrupt, error) {
+	all := make(map[stored.Fingerprint]*stored.Interrupt)
+	if t.head.Interrupts > 0 {
+		if err := stored.ScanInterrupts(t.Txn, t.fp, all); err != nil {
+			return nil, err
+		}
+	}
+	for id, i := range t.interrupts {
+		if all[id] = i; i == nil {
+			delete(all, id)
+		}
+	}
+	return all, stored.ProveInterrupts(&t.head, all)
+}

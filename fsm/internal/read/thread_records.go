@@ -1,0 +1,117 @@
+package read
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// ThreadRecords reads a thread's events after a cursor: the rest of that run, then the next run, and so on. It returns
+// at most maxRecords, and stops when maxBytes of raw JSON are reached. But if there is an event, it returns at least
+// one. It stops at the tail of an open run, because the events of later runs come after the end of this run. Runs that
+// were deleted by a request, or cancelled before their turn, are passed over. If the cursor is after the last event, the page is empty.
+//
+// If retention has purged the next events, the error is an [event.ThreadPurged], which says where to continue. At the
+// thread's beginning (the zero cursor), purged events are skipped instead, because that reader has not started to
+// follow the thread.
+//
+// The cursor's run is looked up directly. So following a long thread costs no more than following a short one.
+func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
+	page := event.ThreadRecordPage{Next: after}
+	at := after
+	var ahead ThreadPrefetch
+	for maxRecords > 0 && maxBytes > 0 {
+		s, left, err := rd.state.ReadPlace(id, at.Ordinal)
+		if err != nil || s == nil && left == nil {
+			return page, rd.state.NoteDamage(err)
+		}
+		if s == nil { // deleted
+			fromStart := after == (event.ThreadCursor{})
+			if at.Offset < left.Tail && !fromStart {
+				return rd.atGap(ctx, id, page, at)
+			}
+			at = event.ThreadCursor{Ordinal: at.Ordinal + 1}
+			if err = ctx.Err(); err == nil && fromStart {
+				at.Ordinal, err = rd.nextRun(ctx, id, at.Ordinal)
+			}
+			if err != nil {
+				return page, rd.state.NoteDamage(err)
+			}
+			page.Next = at
+			continue
+		}
+		if s.Run.Dispatch.Unheard() { // it was skipped, because a queued run comes after an open one
+			if CompareCursors(page.Next, event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.Run.Tail}) < 0 && s.Run.Ended() {
+				page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.Run.Tail}
+			}
+		} else if err = ahead.Before(ctx, s, at.Offset); err == nil && at.Offset < s.Run.Tail {
+			err = s.Each(ctx, at.Offset, func(r event.Record) bool {
+				page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: r.Offset + 1}
+				page.Records = append(page.Records, event.ThreadRecord{Run: s.Run.ID, Cursor: page.Next, Record: r})
+				maxRecords--
+				maxBytes -= len(r.Raw)
+				return maxRecords > 0 && maxBytes > 0
+			})
+		}
+		tail, ended := s.Run.Tail, s.Run.Ended()
+		s.Release()
+		if errors.Is(err, state.ErrDeletedMeanwhile) {
+			if page.Next.Ordinal == at.Ordinal {
+				at = page.Next
+			}
+			continue
+		}
+		if err != nil {
+			return page, rd.state.NoteDamage(err)
+		}
+		if reached := page.Next; !ended || at.Offset > tail || reached.Ordinal == at.Ordinal && reached.Offset < tail {
+			return page, nil
+		}
+		at = event.ThreadCursor{Ordinal: at.Ordinal + 1}
+	}
+	return page, nil
+}
+
+// atGap ends a page before a purged run. If nothing was read before the gap, it returns the error that says where the
+// thread continues.
+func (rd *ThreadReader) atGap(ctx context.Context, id event.ThreadID, page event.ThreadRecordPage, at event.ThreadCursor) (event.ThreadRecordPage, error) {
+	if len(page.Records) > 0 {
+		return page, nil
+	}
+	next, err := rd.nextRun(ctx, id, at.Ordinal+1)
+	if err != nil {
+		return page, rd.state.NoteDamage(err)
+	}
+	return page, &event.ThreadPurged{After: at, Next: event.ThreadCursor{Ordinal: next}}
+}
+
+// nextRun returns the place of the thread's first run at or after from. If there is none, it returns the place that the
+// next run will get. It uses the list of existing runs, because retention may have purged very many.
+func (rd *ThreadReader) nextRun(ctx context.Context, id event.ThreadID, from event.Ordinal) (event.Ordinal, error) {
+	next := from
+	err := rd.state.Look(func() error {
+		t, err := rd.state.FindThread(id)
+		next = max(from, t.Next)
+		return err
+	})
+	if err != nil {
+		return next, err
+	}
+	err = EachRun(ctx, rd.state, event.RunQuery{ThreadID: id, Ascending: true}, func(r *stored.Run) bool {
+		if r.Thread != id || r.Ordinal < from {
+			return true
+		}
+		next = r.Ordinal
+		return false
+	})
+	return next, err
+}
+
+// CompareCursors orders two positions in a thread, like [cmp.Compare].
+func CompareCursors(a, b event.ThreadCursor) int {
+	return cmp.Or(cmp.Compare(a.Ordinal, b.Ordinal), cmp.Compare(a.Offset, b.Offset))
+}

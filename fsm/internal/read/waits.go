@@ -1,0 +1,51 @@
+package read
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+)
+
+// WaitReader returns what runs wait for, as in this node's state: their inboxes and their calls. It can be called from any
+// goroutine.
+type WaitReader struct {
+	state   *state.State
+	watches *state.Watches
+}
+
+// NewWaitReader returns a reader of the inboxes and calls in s.
+func NewWaitReader(s *state.State, w *state.Watches) WaitReader { return WaitReader{s, w} }
+
+// Inbox returns the queued runs whose messages a run can take, the oldest first.
+func (rd *WaitReader) Inbox(_ context.Context, id event.RunID) (runs []event.InboxRun, err error) {
+	err = rd.state.Look(func() error {
+		r, err := rd.state.FindRun(id)
+		if err != nil {
+			return err
+		}
+		for _, o := range rd.state.OpenRuns.Inbox(r.SID, rd.state.Active.Meta.Now) {
+			runs = append(runs, event.InboxRun{RunID: o.ID, Ordinal: o.Ordinal})
+		}
+		return nil
+	})
+	return runs, rd.state.NoteDamage(err)
+}
+
+// Called returns the run that decides the call with that thread: the child, or the run that answers its question. id is empty
+// if that run is deleted or was never created. The call counts as ended then.
+func (rd *WaitReader) Called(_ context.Context, thread event.ThreadID) (id event.RunID, ended bool, err error) {
+	err = rd.state.Look(func() error {
+		r, over, err := state.FindCall(rd.state, thread)
+		if ended = over; r != nil && err == nil {
+			id = r.ID
+		}
+		return err
+	})
+	return id, ended, rd.state.NoteDamage(err)
+}
+
+// WatchWaits returns a watch that wakes when the thread's queue changes, or when a call from it ends.
+func (rd *WaitReader) WatchWaits(thread event.ThreadID) *state.Watch {
+	return rd.watches.Watch(state.WatchedWaits(thread))
+}

@@ -1,0 +1,157 @@
+package rules
+
+import (
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// setArchive changes the setting of the archive.
+func setArchive(tx *transaction, c *event.SetArchive) event.Result {
+	a := writableArchive(tx)
+	if c.Enabled != nil {
+		a.Enabled = *c.Enabled
+	}
+	if c.KeepLocalMs != nil {
+		a.KeepLocalMs = *c.KeepLocalMs
+	}
+	a.TakeOver = a.TakeOver || c.TakeOver
+	a.Used = a.Used || a.Enabled
+	a.SetAt = tx.index
+	return archiveChanged(tx)
+}
+
+func claimArchive(tx *transaction, c *event.ClaimArchive) event.Result {
+	writableArchive(tx).Claim(c.Token, c.Found)
+	return archiveChanged(tx)
+}
+
+// archiveRuns adds a pack, and lets its runs point to it. Only the current leader's packs are accepted, because a leader
+// deletes the unknown objects of earlier terms.
+func archiveRuns(tx *transaction, c *event.ArchiveRuns) (event.Result, error) {
+	mt := &tx.changes.Meta
+	known, err := findPack(tx, c.Pack)
+	switch {
+	case err != nil:
+		return event.Result{}, err
+	case known != nil && known.SHA256 == c.SHA256:
+		return event.Result{}, nil // a repetition
+	case known != nil, !tx.state.Archive.Used, c.Pack.Cluster != mt.ClusterID, c.Pack.Term != mt.LeaderTerm:
+		return refuse(event.ErrStaleVerdict), nil
+	}
+	before, err := readPackedRuns(tx, c.Runs)
+	if err != nil {
+		return event.Result{}, err
+	}
+	pack := &stored.Pack{ID: c.Pack, Size: c.Size, SHA256: c.SHA256, LastEnd: c.LastEnd}
+	var members []stored.StreamID
+	for i := range c.Runs {
+		moved, err := moveRun(tx, c.Pack, &c.Runs[i], before)
+		if err != nil {
+			return event.Result{}, err
+		}
+		if moved {
+			members = append(members, stored.StreamID(c.Runs[i].SID))
+		} else {
+			pack.StaleSince = tx.now
+			noteErasure(tx) // the archive has got the content after its deletion
+		}
+	}
+	a := writableArchive(tx)
+	if pack.Runs = uint64(len(members)); pack.Runs > 0 {
+		a.Packs++
+		a.Bytes += pack.Size
+	} else {
+		pack.RetiredAt = tx.index
+		a.RetiredPacks++
+	}
+	tx.changes.AddPack(pack, members)
+	tx.effects.Write(pack.Encode())
+	return archiveChanged(tx), nil
+}
+
+// packedRuns is what the state had about the runs of a new pack before the command.
+type packedRuns struct {
+	pointers map[stored.StreamID][]byte      // as Badger has them
+	heads    map[stored.StreamID]*stored.Run // of the runs without a pointer, at least; nil: deleted
+}
+
+// readPackedRuns reads the pointers and heads of all runs together, because appends wait for it. It puts nothing into the
+// cache, where it would replace runs that are in use.
+func readPackedRuns(tx *transaction, runs []event.PackedRun) (p packedRuns, err error) {
+	sids := make([]stored.StreamID, len(runs))
+	for i := range runs {
+		sids[i] = stored.StreamID(runs[i].SID)
+	}
+	if p.pointers, err = stored.LookUpLogs(tx.state.Latest.Txn, stored.KeyPointer, sids); err != nil {
+		return p, err
+	}
+	p.heads = make(map[stored.StreamID]*stored.Run, len(sids))
+	var unread []stored.StreamID
+	for _, sid := range sids {
+		if r, inMemory := tx.state.MemoryRun(sid); inMemory {
+			p.heads[sid] = r
+		} else if len(p.pointers[sid]) == 0 {
+			unread = append(unread, sid)
+		}
+	}
+	values, err := stored.LookUpLogs(tx.state.Latest.Txn, stored.KeyHead, unread)
+	for _, sid := range unread {
+		if value, found := values[sid]; err == nil && found && !stored.IsDeleted(value) {
+			p.heads[sid] = new(stored.Run)
+			p.heads[sid].Head, err = stored.DecodeHead(value)
+		}
+	}
+	return p, err
+}
+
+// moveRun lets a run point to a new pack. It returns false if the run is deleted, or the pack does not have all of it.
+func moveRun(tx *transaction, pack event.PackID, packed *event.PackedRun, before packedRuns) (bool, error) {
+	sid := stored.StreamID(packed.SID)
+	p := &stored.Pointer{Pack: pack, PackedRun: *packed}
+	value, inMemory := tx.state.MemoryPair(stored.LogKey(stored.KeyPointer, sid))
+	if !inMemory {
+		value = before.pointers[sid]
+	}
+	old, err := stored.DecodePointer(sid, value)
+	if err != nil {
+		return false, err
+	}
+	if old != nil {
+		if old.Pack == pack || old.Chain != p.Chain || old.Tail() != p.Tail() {
+			return false, nil
+		}
+		if p.Deleted = old.Deleted; p.Deleted {
+			p.Summary = nil
+		}
+		setPointer(tx, p)
+		return true, leavePack(tx, old.Pack)
+	}
+	r := before.heads[sid]
+	if r == nil || !r.Ended() || r.Chain != p.Chain || r.Tail != p.Tail() {
+		return false, nil
+	}
+	setPointer(tx, p)
+	tx.changes.SetWaiting(r, false)
+	writableArchive(tx).Runs++
+	return true, nil
+}
+
+// forgetPacks removes retired packs, and the deletions whose content has left the archive.
+func forgetPacks(tx *transaction, c *event.ForgetPacks) (event.Result, error) {
+	a := writableArchive(tx)
+	for _, id := range c.Packs {
+		p, err := findPack(tx, id)
+		if err != nil {
+			return event.Result{}, fmt.Errorf("pack %s: %w", id.Name(), err)
+		}
+		if p != nil && p.Runs == 0 {
+			tx.changes.ForgetPack(id)
+			tx.effect(id.Term, id.Number)
+			a.RetiredPacks--
+		}
+	}
+	a.ForgetErasures(c.ErasedThrough)
+	return archiveChanged(tx), nil
+}

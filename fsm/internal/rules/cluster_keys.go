@@ -1,0 +1,101 @@
+package rules
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// Apply stores access keys and removes what is revoked with a key. It never checks a caller.
+
+// createKey adds a key. A key that was revoked cannot create another one, also if the request was already on its way.
+func createKey(tx *transaction, c *event.CreateKey) event.Result {
+	keys := tx.state.AccessKeys
+	switch {
+	case keys.Find(c.ID) != nil:
+		return refuse(event.ErrStaleVerdict) // ids are random
+	case c.Creator != "" && keys.Find(c.Creator) == nil:
+		return refuse(event.ErrKeyNotFound)
+	case countKeys(tx, c.Creator) >= event.MaxKeys:
+		return refuse(&event.TooLarge{What: "keys", Limit: event.MaxKeys})
+	}
+	keepKey(tx, &event.Key{
+		ID: c.ID, Name: c.Name, Grants: c.Grants, Creator: c.Creator, CreatedAt: tx.now, ExpiresAt: own(c.ExpiresAt),
+		Halves: []event.KeyHalf{{Public: c.Public}},
+	})
+	return event.Result{Created: true}
+}
+
+// countKeys returns how many keys count in the limit of a creator.
+func countKeys(tx *transaction, creator event.KeyID) int {
+	return tx.state.AccessKeys.Count(func(k *event.Key) bool { return tx.level < event.LevelEndings || k.Creator == creator })
+}
+
+// rotateKey replaces the current half of a key.
+func rotateKey(tx *transaction, c *event.RotateKey) event.Result {
+	old := tx.state.AccessKeys.Find(c.ID)
+	if old == nil {
+		return refuse(event.ErrKeyNotFound)
+	}
+	k := *old
+	k.Halves = []event.KeyHalf{{Public: c.Public}}
+	if c.OldUntil != 0 {
+		for i, h := range old.Halves {
+			if i == 0 {
+				h.Until = c.OldUntil
+			}
+			if h.Until > tx.now && len(k.Halves) < event.MaxKeyHalves {
+				k.Halves = append(k.Halves, h)
+			}
+		}
+	}
+	keepKey(tx, &k)
+	return event.Result{}
+}
+
+// revokeKey removes a key and everything that was created with it.
+func revokeKey(tx *transaction, id event.KeyID) event.Result {
+	revoked := make(map[event.KeyID]bool)
+	for _, k := range tx.state.AccessKeys.All() {
+		if k.ID == id || k.Creator == id {
+			revoked[k.ID] = true
+			forgetKey(tx, k.ID)
+		}
+	}
+	revokeSubscriptions(tx, func(owner event.KeyID) bool { return revoked[owner] })
+	revokeSchedules(tx)
+	return event.Result{}
+}
+
+// forgetKeys removes all keys.
+func forgetKeys(tx *transaction) event.Result {
+	for _, k := range tx.state.AccessKeys.All() {
+		forgetKey(tx, k.ID)
+	}
+	revokeSubscriptions(tx, func(owner event.KeyID) bool { return owner != "" })
+	revokeSchedules(tx)
+	return event.Result{}
+}
+
+func revokeSubscriptions(tx *transaction, revoked func(owner event.KeyID) bool) {
+	for _, s := range slices.Clone(tx.state.Subs.List) {
+		if revoked(s.Owner) {
+			unsubscribe(tx, s.ID)
+		}
+	}
+}
+
+func keepKey(tx *transaction, k *event.Key) {
+	tx.state.AccessKeys.Set(k, tx.index)
+	value := stored.EncodeAccessKey(k)
+	tx.changes.SetPair(stored.AccessKeyKey(k.ID), value)
+	tx.effects.WriteString(string(k.ID))
+	tx.effects.Write(value)
+}
+
+func forgetKey(tx *transaction, id event.KeyID) {
+	tx.state.AccessKeys.Remove(id, tx.index)
+	tx.changes.SetPair(stored.AccessKeyKey(id), stored.Forgotten)
+	tx.effects.WriteString("revoked " + string(id))
+}

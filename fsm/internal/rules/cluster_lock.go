@@ -1,0 +1,57 @@
+package rules
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// acquireLock gives a lock to a holder with a new epoch, unless another holder has it.
+func acquireLock(tx *transaction, c *event.AcquireLock) event.Result {
+	if l := tx.state.Locks[c.Name]; l != nil {
+		switch {
+		case c.Key != event.IdempotencyKey{} && c.Key == l.Key:
+			return event.Result{LockEpoch: l.Epoch}
+		case l.Holder != c.Holder:
+			return refuse(&event.LeaseHeld{Holder: l.Holder})
+		}
+	}
+	tx.changes.Meta.LockEpoch++
+	l := &stored.Lock{Epoch: tx.changes.Meta.LockEpoch, Holder: c.Holder, LeaseMs: c.LeaseMs, Key: c.Key}
+	tx.state.Locks[c.Name] = l
+	lockChanged(tx, c.Name, l)
+	return event.Result{LockEpoch: l.Epoch}
+}
+
+// releaseLock frees a lock that its holder has released.
+func releaseLock(tx *transaction, c *event.ReleaseLock) event.Result {
+	l := tx.state.Locks[c.Name]
+	if l == nil || l.Epoch != c.Epoch {
+		return refuse(&event.Fenced{Epoch: c.Epoch, CurrentEpoch: stored.OrZero(l).Epoch})
+	}
+	freeLock(tx, c.Name)
+	return event.Result{}
+}
+
+// lapseLock frees a lock whose holder did not renew it in time.
+func lapseLock(tx *transaction, c *event.LapseLock) event.Result {
+	if l := tx.state.Locks[c.Name]; l == nil || l.Epoch != c.Epoch {
+		return refuse(event.ErrStaleVerdict)
+	}
+	freeLock(tx, c.Name)
+	return event.Result{}
+}
+
+func freeLock(tx *transaction, name event.LockName) {
+	delete(tx.state.Locks, name)
+	lockChanged(tx, name, &stored.Lock{})
+}
+
+// lockChanged stores a lock, and notifies the lessor and the clients that wait for the lock.
+func lockChanged(tx *transaction, name event.LockName, l *stored.Lock) {
+	tx.changes.SetLock(name, l)
+	tx.effects.WriteString(string(name))
+	tx.effects.Write(l.Encode())
+	tx.touch(state.WatchedLock(name))
+	tx.leaseViews = append(tx.leaseViews, stored.LockView(name, l))
+}

@@ -1,0 +1,124 @@
+package rules
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// leaderStart applies the first command of a new leader. A leader proposes it before all other commands.
+func leaderStart(tx *transaction, c *event.LeaderStart) event.Result {
+	mt := &tx.changes.Meta
+	mt.LeaderTerm = c.Term
+	if mt.ClusterID == "" {
+		mt.ClusterID = c.ClusterID
+	}
+	tx.effect(c.Term)
+	tx.effects.WriteString(mt.ClusterID)
+	return event.Result{}
+}
+
+// setMember stores the address and the role of a member.
+func setMember(tx *transaction, c *event.SetMember) event.Result {
+	r := *tx.state.Roster.Load()
+	r.Members = append(without(r.Members, c.ID), c.ClusterMember)
+	slices.SortFunc(r.Members, func(x, y event.ClusterMember) int { return strings.Compare(x.ID, y.ID) })
+	return keepRoster(tx, &r)
+}
+
+func dropMember(tx *transaction, c *event.DropMember) event.Result {
+	r := *tx.state.Roster.Load()
+	r.Members = without(r.Members, c.ID)
+	return keepRoster(tx, &r)
+}
+
+// raiseLevel stops a build that does not know the level, because it could misread the entries that follow.
+func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
+	if c.Level > event.LevelCurrent {
+		return event.Result{}, fmt.Errorf("the cluster has reached level %d and this build knows levels up to %d: run a newer build", c.Level, event.LevelCurrent)
+	}
+	r := *tx.state.Roster.Load()
+	if r.Level < event.LevelClaims && c.Level >= event.LevelClaims {
+		tx.level = c.Level
+		if err := markOlderHosted(tx); err != nil {
+			return event.Result{}, err
+		}
+	}
+	if r.Level < event.LevelEndings && c.Level >= event.LevelEndings {
+		tx.level = c.Level
+		if err := markOlderAskers(tx); err != nil {
+			return event.Result{}, err
+		}
+	}
+	r.Level = max(r.Level, c.Level)
+	return keepRoster(tx, &r), nil
+}
+
+// markOlderHosted sets [event.Dispatch.Hosted] for the open runs from before [event.LevelClaims]. Their heads do not say
+// who wrote their first event, so it reads that event.
+func markOlderHosted(tx *transaction) error {
+	for _, o := range tx.state.OpenRuns.Order {
+		if o.Gone {
+			continue
+		}
+		r, err := tx.state.RunOf(o.SID)
+		if err != nil {
+			return err
+		}
+		if r.Epoch == 0 || !r.Offered() {
+			continue
+		}
+		read := tx.state.OpenRun(r)
+		first, err := read.Record(context.Background(), 0)
+		read.Release()
+		if err != nil {
+			return err
+		}
+		if first.Epoch > 0 {
+			r = writableRun(tx, r)
+			markHosted(tx, r)
+			tx.noteLease(r, false)
+		}
+	}
+	return nil
+}
+
+// refound gives a new cluster id to a state that came from a backup.
+func refound(tx *transaction, c *event.Refound) event.Result {
+	r := *tx.state.Roster.Load()
+	r.Members = nil
+	tx.changes.Meta.ClusterID = c.ClusterID
+	tx.effects.WriteString(c.ClusterID)
+	suspendRetention(tx)
+	inheritArchive(tx)
+	return keepRoster(tx, &r)
+}
+
+// keepRoster stores a changed copy of the roster.
+func keepRoster(tx *transaction, r *event.Roster) event.Result {
+	tx.state.Roster.Store(r)
+	encoded := stored.EncodeRoster(r)
+	tx.changes.SetRoster(r, len(encoded))
+	tx.effects.Write(encoded)
+	return event.Result{}
+}
+
+// without returns a copy of members without the given one.
+func without(members []event.ClusterMember, id string) []event.ClusterMember {
+	return slices.DeleteFunc(slices.Clone(members), func(m event.ClusterMember) bool { return m.ID == id })
+}
+
+// setClock stores how far the log's time is ahead of the time of day.
+func setClock(tx *transaction, c *event.SetClock) event.Result {
+	back := c.AheadMs > tx.changes.Meta.AheadMs
+	tx.changes.Meta.AheadMs = c.AheadMs
+	tx.effect(uint64(c.AheadMs))
+	if back {
+		rewindSchedules(tx)
+	}
+	return event.Result{}
+}

@@ -1,0 +1,187 @@
+package rules
+
+import (
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// How commands find and change pointers and packs. Apply never reads a pack: all that it needs of an ended run is in the
+// head, the producers and the interrupts, which stay on every node.
+//
+// Commands of earlier levels come here when they delete or patch. They change nothing before the archive was enabled,
+// so their state hashes stay the same.
+
+// writableArchive returns the active overlay's copy of the archive's state, which can be changed.
+func writableArchive(tx *transaction) *stored.Archive {
+	if tx.changes.Archive == nil {
+		tx.changes.Archive = own(tx.state.Archive)
+		tx.changes.Grow(2 << 10)
+		tx.state.Archive = tx.changes.Archive
+	}
+	return tx.changes.Archive
+}
+
+// archiveChanged adds the archive's state to the state hash.
+func archiveChanged(tx *transaction) event.Result {
+	tx.effects.Write(tx.state.Archive.Encode())
+	return event.Result{}
+}
+
+// findPair returns the value of a key that overlays have as a pair. It is empty if there is none.
+func findPair(tx *transaction, key []byte) ([]byte, error) {
+	if value, ok := tx.state.MemoryPair(key); ok {
+		return value, nil
+	}
+	value, _, err := badgerdb.LookUp(tx.state.Latest.Txn, key)
+	return value, err
+}
+
+// findPack returns a pack, or nil.
+func findPack(tx *transaction, id event.PackID) (*stored.Pack, error) {
+	value, err := findPair(tx, stored.PackKey(id))
+	if err != nil {
+		return nil, err
+	}
+	return stored.DecodePack(id, value)
+}
+
+// findPointer returns a run's pointer, or nil.
+func findPointer(tx *transaction, sid stored.StreamID) (*stored.Pointer, error) {
+	if !tx.state.Archive.Used {
+		return nil, nil
+	}
+	value, err := findPair(tx, stored.LogKey(stored.KeyPointer, sid))
+	if err != nil {
+		return nil, err
+	}
+	return stored.DecodePointer(sid, value)
+}
+
+func setPointer(tx *transaction, p *stored.Pointer) {
+	value := p.Encode()
+	tx.changes.SetPair(stored.LogKey(stored.KeyPointer, stored.StreamID(p.SID)), value)
+	tx.effects.Write(p.SID[:])
+	tx.effects.Write(value)
+}
+
+// changePack calls change with a pack that a pointer names, and stores the result.
+func changePack(tx *transaction, id event.PackID, change func(*stored.Pack)) error {
+	p, err := findPack(tx, id)
+	if err != nil {
+		return err
+	}
+	if p == nil || p.Runs == 0 {
+		return fmt.Errorf("%w: a run points to pack %s, which has no runs", stored.ErrDamaged, id.Name())
+	}
+	change(p)
+	tx.changes.SetPack(p)
+	tx.effect(id.Term, id.Number, p.Runs, uint64(p.StaleSince))
+	return nil
+}
+
+// outdatePack marks a pack for rewriting.
+func outdatePack(tx *transaction, id event.PackID) error {
+	return changePack(tx, id, func(p *stored.Pack) {
+		if p.StaleSince == 0 {
+			p.StaleSince = tx.now
+		}
+	})
+}
+
+// leavePack subtracts a run from its pack. If other runs stay, the pack must be rewritten: it still has this run's
+// content, and a later deletion of the run would not find it there.
+func leavePack(tx *transaction, id event.PackID) error {
+	return changePack(tx, id, func(p *stored.Pack) {
+		if p.StaleSince == 0 {
+			p.StaleSince = tx.now
+		}
+		if p.Runs--; p.Runs > 0 {
+			return
+		}
+		p.RetiredAt = tx.index
+		a := writableArchive(tx)
+		a.Packs--
+		a.Bytes -= p.Size
+		a.RetiredPacks++
+		if id.Cluster != tx.changes.Meta.ClusterID {
+			a.InheritedPacks--
+		}
+	})
+}
+
+// noteErasure records that this node's files have content of something that is deleted. So has the archive, at least in its
+// log and its bases.
+func noteErasure(tx *transaction) {
+	tx.state.Deletions.Add(1)
+	if tx.state.Archive.Used {
+		writableArchive(tx).NoteErasure(tx.now, tx.index)
+	}
+}
+
+// noteWaiting records that a run has ended and is in no pack.
+func noteWaiting(tx *transaction, r *stored.Run) {
+	if tx.state.Archive.Used {
+		tx.changes.SetWaiting(r, true)
+	}
+}
+
+// archivedRunPatched marks the pack of a run whose metadata has changed, because the pack's tables have the old one.
+func archivedRunPatched(tx *transaction, r *stored.Run) error {
+	if !r.Ended() {
+		return nil
+	}
+	p, err := findPointer(tx, r.SID)
+	if p == nil {
+		return err
+	}
+	return outdatePack(tx, p.Pack)
+}
+
+// eraseRun removes a deleted run from the archive's state. If forks read the run, it keeps its pointer.
+func eraseRun(tx *transaction, r *stored.Run, forked bool) error {
+	noteErasure(tx)
+	if !tx.state.Archive.Used {
+		return nil
+	}
+	p, err := findPointer(tx, r.SID)
+	if p == nil {
+		tx.changes.SetWaiting(r, false)
+		return err
+	}
+	a := writableArchive(tx)
+	a.Runs--
+	if !forked {
+		return removePointer(tx, p)
+	}
+	a.ForkedRuns++
+	p.Deleted, p.Summary = true, nil
+	setPointer(tx, p)
+	return outdatePack(tx, p.Pack) // its tables must lose the run's rows
+}
+
+// eraseForkedRun removes a deleted run from the archive's state after its last fork was deleted.
+func eraseForkedRun(tx *transaction, sid stored.StreamID) error {
+	p, err := findPointer(tx, sid)
+	if p == nil {
+		return err
+	}
+	writableArchive(tx).ForkedRuns--
+	return removePointer(tx, p)
+}
+
+// removePointer overwrites a pointer, because nothing may rely on Badger's deletes. The sweep removes its key.
+func removePointer(tx *transaction, p *stored.Pointer) error {
+	tx.changes.SetPair(stored.LogKey(stored.KeyPointer, stored.StreamID(p.SID)), nil)
+	return leavePack(tx, p.Pack)
+}
+
+// inheritArchive makes all packs those of an earlier cluster.
+func inheritArchive(tx *transaction) {
+	if tx.state.Archive.SetAt > 0 {
+		writableArchive(tx).Inherit()
+		archiveChanged(tx)
+	}
+}

@@ -1,0 +1,83 @@
+package rules
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+)
+
+// Entry is a committed entry of the Raft log.
+type Entry struct {
+	Index, Term uint64
+	event.Entry
+}
+
+// Outcome says what an entry has done, and who must learn of it.
+type Outcome struct {
+	Results []event.Result // one for each command
+	Wake    state.WakeList
+	Leases  []event.LeaseView // the changes for the lessor
+}
+
+// Apply applies an entry to the state. It must be called within [state.State.Change]. Without a lessor, the outcome has no
+// leases. Apply panics if stored state cannot be read.
+func Apply(s *state.State, e Entry, lessor bool) Outcome {
+	tx := begin(s, e.Index, lessor)
+	results := applyEntry(tx, e)
+	return Outcome{Results: results, Wake: tx.wake, Leases: tx.leaseViews}
+}
+
+// applyEntry applies the commands of the entry. At the end it updates the state hash, and the counts by which missing
+// data is detected.
+func applyEntry(tx *transaction, e Entry) []event.Result {
+	mt := &tx.changes.Meta
+	mt.Index, mt.Term = e.Index, e.Term
+	if !beginsTerm(e.Entry) {
+		mt.Uptime += max(0, int64(e.Time-mt.Now))
+	}
+	mt.Now = max(mt.Now, e.Time)
+	tx.now = mt.Now
+	tx.effects.Reset()
+	tx.effect(mt.StateHash, e.Index, uint64(mt.Now))
+	results := make([]event.Result, len(e.Commands))
+	tx.freePosition = len(e.Commands)
+	for i, c := range e.Commands {
+		r, err := applyCommand(tx, i, c)
+		if err == nil {
+			err = settleCalls(tx)
+		}
+		if err != nil {
+			panic(fmt.Errorf("fsm: command %d of index %d, term %d: %w", i, e.Index, e.Term, err))
+		}
+		r.Index = e.Index
+		state.ShowPause(tx.state, r.Run)
+		tx.state.OpenRuns.ShowLimit(r.Run)
+		tx.state.OpenRuns.ShowConcurrency(r.Run, tx.state.Agents.Load())
+		if r.Refusal != nil {
+			tx.effects.WriteString(r.Refusal.Code())
+			if errors.Is(r.Refusal, event.ErrRunDeleted) {
+				tx.state.Deletions.Add(1) // the entry can have events of that run
+			}
+		}
+		results[i] = r
+	}
+	if tx.wake.Changes {
+		tx.effect(uint64(mt.Changes.First), uint64(mt.Changes.Tail), mt.Changes.Chain)
+	}
+	mt.StateHash = tx.effects.Sum64()
+	mt.Streams = tx.state.StreamNames.Proof()
+	return results
+}
+
+// beginsTerm reports whether the entry is the first one of a new leader. The time before it does not count, because
+// there was no leader.
+func beginsTerm(e event.Entry) bool {
+	for _, c := range e.Commands {
+		if _, ok := c.(event.LeaderStart); ok {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,95 @@
+package rules
+
+import (
+	"maps"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// The leader follows the settings of agents when it deals runs and counts windows. Its commands can be under way while a setting
+// changes, and a host can acquire a run without a claim. So Apply checks pauses and keepWaiting, too.
+
+// setAgent changes the settings of one agent.
+func setAgent(tx *transaction, c *event.SetAgent) (event.Result, error) {
+	was := tx.state.Agents.Load()
+	next := &event.Agents{Paused: was.Paused, Named: make(map[event.AgentName]event.AgentSettings, len(was.Named)+1)}
+	maps.Copy(next.Named, was.Named)
+	if s := was.Named[c.Agent].Patched(c.AgentPatch); s == (event.AgentSettings{}) {
+		delete(next.Named, c.Agent)
+	} else {
+		next.Named[c.Agent] = s
+	}
+	if len(next.Named) > event.MaxAgents {
+		return refuse(&event.TooLarge{What: "agents with settings", Limit: event.MaxAgents}), nil
+	}
+	keepAgents(tx, next)
+	if !was.Of(c.Agent).Paused || next.Of(c.Agent).Paused {
+		return event.Result{}, nil
+	}
+	return event.Result{}, announceResumed(tx, was)
+}
+
+// pauseAgents begins or ends the pause of all agents.
+func pauseAgents(tx *transaction, c *event.PauseAgents) (event.Result, error) {
+	was := tx.state.Agents.Load()
+	keepAgents(tx, &event.Agents{Paused: c.Paused, Named: was.Named})
+	if !was.Paused || c.Paused {
+		return event.Result{}, nil
+	}
+	tx.touch(state.WatchedSubscriptions) // their webhooks have waited
+	return event.Result{}, announceResumed(tx, was)
+}
+
+// keepAgents stores new settings, and tells the lessor.
+func keepAgents(tx *transaction, a *event.Agents) {
+	tx.state.Agents.Store(a)
+	encoded := stored.EncodeAgents(a)
+	tx.changes.SetAgents(a, len(encoded))
+	tx.effects.Write(encoded)
+	if tx.lessor {
+		tx.leaseViews = append(tx.leaseViews, state.AgentsView(a))
+	}
+}
+
+// announceResumed tells the readers of changes about the oldest runs that were paused before, and are ready now.
+func announceResumed(tx *transaction, was *event.Agents) error {
+	for _, o := range tx.state.OpenRuns.Resumed(was, tx.state.Agents.Load(), event.MaxAnnouncedAtResume) {
+		r, err := tx.state.RunOf(o.SID)
+		if err != nil {
+			return err
+		}
+		announceReady(tx, r)
+	}
+	return nil
+}
+
+// checkPause refuses to give a run of a paused agent to another holder. A run without events and holders is not refused,
+// because its first holder is its creator.
+func checkPause(tx *transaction, r *stored.Run, holder event.HolderID) event.Refusal {
+	keeps := r.Lease == event.LeaseStateHeld && r.Holder == holder
+	if keeps || r.Epoch == 0 && !r.Offered() || !paused(tx, r) {
+		return nil
+	}
+	return &event.NotReady{Wait: &event.Wait{For: event.WaitPause}, Agent: r.Agent()}
+}
+
+func paused(tx *transaction, r *stored.Run) bool { return tx.state.Agents.Load().Of(r.Agent()).Paused }
+
+// keepsWaiting reports whether a run must not end as lost now.
+func keepsWaiting(tx *transaction, r *stored.Run) bool {
+	s := tx.state.Agents.Load().Of(r.Agent())
+	return s.Paused || r.Offered() && (s.KeepWaiting || r.Dispatch.OrZero().KeepWaiting)
+}
+
+// inheritJob gives a new child the job of its caller. That includes the setting keepWaiting, if the child has another agent.
+func inheritJob(tx *transaction, child, caller *stored.Run) {
+	from := caller.Dispatch.OrZero().Job
+	if child.Agent() != caller.Agent() && tx.state.Agents.Load().Of(caller.Agent()).KeepWaiting {
+		from.KeepWaiting = true
+	}
+	if from != (event.Job{}) {
+		child.ChangeDispatch(func(d *event.Dispatch) { d.Job = d.Inheriting(from) })
+	}
+}

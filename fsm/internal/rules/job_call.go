@@ -1,0 +1,123 @@
+package rules
+
+import (
+	"cmp"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A call is a thread whose id follows from the caller's thread and from the key of a step. So a run that continues a step of
+// an earlier run finds the same child, and the end of a child concerns all open runs of the caller's thread.
+
+// checkCall returns the run that creates a child, or nil if the new run is no child.
+func checkCall(tx *transaction, c *event.CreateRun) (*stored.Run, event.Refusal, error) {
+	if c.Caller == "" {
+		return nil, nil, nil
+	}
+	caller, refusal, err := heldRun(tx, c.Caller, c.CallerEpoch)
+	if refusal == nil && err == nil && tx.state.OpenRuns.CountCalled(c.Caller) >= event.MaxOpenCalls {
+		refusal = &event.TooLarge{What: "open calls of one run", Limit: event.MaxOpenCalls}
+	}
+	if refusal == nil && err == nil {
+		refusal = checkDefer(tx, c)
+	}
+	return caller, refusal, err
+}
+
+// noteCall is called after a child was created. Both runs have been added to the state.
+func noteCall(tx *transaction, caller, child *stored.Run) error {
+	if child.Dispatch.DeferOn != 0 {
+		return nil
+	}
+	caller = writableRun(tx, caller)
+	caller.ChangeDispatch(func(d *event.Dispatch) { d.NewestChild = child.SID.Order() })
+	runChanged(tx, caller)
+	tx.noteLease(caller, false)
+	if callChanged(tx, child.Thread); !caller.CancelRequested || tx.level >= event.LevelEndings {
+		return nil
+	}
+	_, err := requestCancel(tx, child, caller.CancelWithinMs)
+	return err
+}
+
+// continueCall gives a run the caller and the work of the run whose question it answers. [planRun] has given the caller to a run
+// that waits for a host, but a host can also write the answer in a run of its own. r must be the active overlay's copy.
+func continueCall(tx *transaction, r *stored.Run, asked stored.StreamID) error {
+	asker, err := tx.state.RunOf(asked)
+	if err != nil {
+		return err
+	}
+	d := r.Dispatch.OrZero()
+	if d.Caller == "" {
+		joinCall(&d, asker.Dispatch.OrZero())
+	}
+	if d.Work == "" && tx.level >= event.LevelEndings {
+		d.Work = asker.Work()
+	}
+	if d != r.Dispatch.OrZero() {
+		r.SetDispatch(d)
+		runChanged(tx, r)
+	}
+	return nil
+}
+
+// joinCall lets a run continue the call of another one, if that is a child.
+func joinCall(d *event.Dispatch, from event.Dispatch) {
+	d.Caller, d.CallTimeout = cmp.Or(d.Caller, from.Caller), cmp.Or(d.CallTimeout, from.CallTimeout)
+	d.DeferOn, d.CallerStatus = cmp.Or(d.DeferOn, from.DeferOn), cmp.Or(d.CallerStatus, from.CallerStatus)
+}
+
+// cancelChildren passes the cancel or the timeout of r on to its descendants.
+func cancelChildren(tx *transaction, r *stored.Run, withinMs int64) error {
+	switch {
+	case tx.level < event.LevelEndings:
+		return cancelOpenChildren(tx, r, withinMs)
+	case r.Dispatch.Unheard(): // it has continued nothing
+		return nil
+	case r.Dispatch.TimedOut():
+		return stopCalls(tx, r.Thread, r.Work(), event.StopTimeout, withinMs)
+	}
+	return stopCalls(tx, r.Thread, r.Work(), event.StopCaller, withinMs)
+}
+
+// cancelOpenChildren is the rule of clusters below [event.LevelEndings]. It cancels the open runs that r has called. A retry
+// continues the calls of the failed runs before it.
+func cancelOpenChildren(tx *transaction, r *stored.Run, withinMs int64) error {
+	if id := r.RetryOf(); id != "" {
+		failed, gone, err := existingRun(tx, id)
+		if gone == nil && err == nil {
+			err = cancelOpenChildren(tx, failed, withinMs)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, o := range tx.state.OpenRuns.Called(r.ID) {
+		child, err := tx.state.RunOf(o.SID)
+		if err == nil && !child.Ended() {
+			_, err = requestCancel(tx, child, withinMs)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// wakeCallers is called after a run has ended or was deleted. If that ends a call, it wakes the runs that wait for calls.
+func wakeCallers(tx *transaction, r *stored.Run) error {
+	if r.Caller() == "" || r.Dispatch.DeferOn != 0 {
+		return nil
+	}
+	if _, ended, err := state.FindCall(tx.state, r.Thread); !ended || err != nil {
+		return err
+	}
+	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) event.Await {
+		if o.Await().Calls {
+			return event.Await{}
+		}
+		return o.Await()
+	})
+}

@@ -1,0 +1,209 @@
+package rules
+
+import (
+	"math"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// claimRuns gives the runs that the leader has picked to a holder.
+func claimRuns(tx *transaction, c *event.ClaimRuns) (event.Result, error) {
+	var runs []event.Claimed
+	for _, p := range c.Picks {
+		r, refusal, err := existingRun(tx, p.Run)
+		if refusal == nil && err == nil {
+			r, err = claimRun(tx, r, c, p)
+		}
+		if err != nil {
+			return event.Result{}, err
+		}
+		if r != nil {
+			d := r.Dispatch.OrZero()
+			runs = append(runs, event.Claimed{
+				RunID: r.ID, ThreadID: r.Thread, Agent: d.Agent, Epoch: r.Epoch, Tail: r.Tail,
+				TakeoverMs: stored.OrZero(r.TakeoverMs), Takeovers: d.Strikes, CallerRunID: d.Caller, Limit: d.Limit,
+				RetryOf: r.RetryOf(), FirstRunID: r.First(), CreatedBy: r.Author(), CallerStatus: d.CallerStatus, Job: d.Job,
+			})
+		}
+	}
+	return event.Result{Claim: &event.ClaimResult{Runs: runs, Now: tx.now}}, nil
+}
+
+// claimNewRuns gives runs that this entry has created to a holder. If a creation was refused, its id can belong to an older
+// run, which the holder may not be allowed to get.
+func claimNewRuns(tx *transaction, c *event.ClaimNewRuns) (event.Result, error) {
+	claim := event.ClaimRuns{Holder: c.Holder, Agent: c.Agent, LeaseMs: c.LeaseMs, TakeoverMs: c.TakeoverMs, Key: c.Key}
+	for _, created := range c.Runs {
+		r, refusal, err := existingRun(tx, created.Run)
+		if err != nil {
+			return event.Result{}, err
+		}
+		if refusal == nil && r.SID == stored.NewStreamID(tx.index, created.Position) {
+			claim.Picks = append(claim.Picks, event.Pick{Run: created.Run})
+		}
+	}
+	return claimRuns(tx, &claim)
+}
+
+// claimRun returns the run with its lease, or nil if the claim does not get it.
+func claimRun(tx *transaction, r *stored.Run, c *event.ClaimRuns, p event.Pick) (*stored.Run, error) {
+	again := !r.Ended() && r.Lease.Placed() && r.Holder == c.Holder && r.LeaseKey() == c.Key
+	changed := r.Epoch != p.Epoch || !r.Waits() || r.CancelRequested
+	if !again && (changed || paused(tx, r) || checkReady(tx, r, c.Agent) != nil || checkConcurrency(tx, r) != nil) {
+		return nil, nil
+	}
+	r = writableRun(tx, r)
+	if again {
+		r.Lease = event.LeaseStateHeld
+		leaseChanged(tx, r, true)
+		return r, nil
+	}
+	if r.Lease == event.LeaseStateLapsed {
+		d := r.Dispatch.OrZero()
+		d.TakenOver, d.Suspicion = true, d.AfterDeath(p.Company)
+		if tx.level >= event.LevelEndings {
+			d.Suspicion = d.AfterTakeover(p.Company, c.MaxTakeovers, tx.now)
+		}
+		if r.SetDispatch(d); d.Strikes > c.MaxTakeovers {
+			_, err := endByCluster(tx, r, event.StatusFailed, math.MaxUint64)
+			return nil, err
+		}
+	}
+	if r.TakeoverMs == nil {
+		r.TakeoverMs = new(c.TakeoverMs)
+	}
+	holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
+	leaseChanged(tx, r, true)
+	return r, nil
+}
+
+// checkReady refuses to give a run to a host for that agent, if the run is for another one or still waits.
+func checkReady(tx *transaction, r *stored.Run, agent event.AgentName) event.Refusal {
+	if refusal := checkWaiting(r); refusal != nil {
+		return refusal
+	}
+	switch d := r.Dispatch; {
+	case agent != r.Agent():
+		return &event.NotReady{Agent: r.Agent()}
+	case d.Limited() && !hasRoom(tx, r):
+		return &event.NotReady{Wait: &event.Wait{For: event.WaitLimit}, Agent: d.Agent}
+	}
+	return nil
+}
+
+// checkConcurrency refuses to give a host to an open run if its agent has no place for it. The leader has checked this, but the
+// command of a claim can arrive after an election, and a host can acquire a run without a claim.
+func checkConcurrency(tx *transaction, r *stored.Run) event.Refusal {
+	if tx.state.OpenRuns.Admits(r, tx.state.Agents.Load()) {
+		return nil
+	}
+	return &event.NotReady{Wait: &event.Wait{For: event.WaitLimit}, Agent: r.Agent()}
+}
+
+// hasRoom reports whether the limit of a run allows it a new host. That host begins with a place.
+func hasRoom(tx *transaction, r *stored.Run) bool {
+	switch d, open := r.Dispatch, &tx.state.OpenRuns; {
+	case !d.PlacedWith(r.Lease):
+		return !open.Reached(r.Thread, d.Limit)
+	case d.PlaceWith(r.Lease) != event.PlaceTaken && tx.level >= event.LevelEndings: // a steal
+		return open.PlaceAfterYield(r) == event.PlaceTaken
+	}
+	return true
+}
+
+// leavePlace is called when a lease has expired. If the run had given up its place, it does not get one back by the death of
+// its host. r must be the active overlay's copy.
+func leavePlace(tx *transaction, r *stored.Run) error {
+	was := r.Dispatch.OrZero().Place
+	if was == event.PlaceTaken || tx.level < event.LevelEndings {
+		return nil
+	}
+	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceLeft })
+	if tx.state.OpenRuns.Change(r); was != event.PlaceWanted {
+		return nil
+	}
+	return passPlaceOn(tx, r)
+}
+
+// checkWaiting refuses to work on a run that waits for its thread, a time, a message or a call.
+func checkWaiting(r *stored.Run) event.Refusal {
+	if !r.Dispatch.Deferred() {
+		return nil
+	}
+	return &event.NotReady{Wait: new(r.Dispatch.Wait()), Agent: r.Dispatch.Agent}
+}
+
+// startRun ends the wait of a run whose time has come.
+func startRun(tx *transaction, c *event.StartRun) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	if refusal != nil || err != nil || r.Ended() || r.Dispatch.OrZero().Await.Until == 0 || r.Dispatch.Await.Until > tx.now {
+		return refuse(event.ErrStaleVerdict), err
+	}
+	shortenWait(tx, r, event.Await{})
+	return event.Result{}, nil
+}
+
+// moveOn stores that one reason of a run to wait is gone. r must be the active overlay's copy.
+func moveOn(tx *transaction, r *stored.Run, d event.Dispatch) {
+	r.SetDispatch(d)
+	r.UpdatedAt = tx.now
+	leaseChanged(tx, r, false)
+	if checkReady(tx, r, d.Agent) == nil && !paused(tx, r) {
+		announceReady(tx, r)
+	}
+}
+
+// announceReady tells the readers of changes that a run has become ready. Hosts from before claims follow only the change
+// released, and they know no names.
+func announceReady(tx *transaction, r *stored.Run) {
+	tx.announce(event.ChangeReady, r)
+	if r.Agent() == "" {
+		tx.announce(event.ChangeReleased, r)
+	}
+}
+
+// passPlaceOn is called after a run has ended, was released, or has yielded its place. If it had a limit, one more run can fit. All runs that wait
+// for this limit are ready now, but only that one is announced, because there can be very many.
+func passPlaceOn(tx *transaction, r *stored.Run) error {
+	if !r.Dispatch.Limited() || r.Ended() && (r.Dispatch.Deferred() || r.Dispatch.Unheard()) {
+		return nil
+	}
+	fits := tx.state.OpenRuns.LastFitting(r.Dispatch.Limit.In(r.Thread))
+	if fits == nil || fits.SID == r.SID {
+		return nil
+	}
+	next, err := tx.state.RunOf(fits.SID)
+	if err == nil && !paused(tx, next) {
+		announceReady(tx, next)
+	}
+	return err
+}
+
+// noteWriter updates a run's dispatch after events were added, beginning at offset first. r must be the active overlay's
+// copy.
+func noteWriter(tx *transaction, r *stored.Run, first event.Offset, events []event.Event) {
+	switch d := r.Dispatch; {
+	case first == 0 && r.Epoch > 0 && r.CreateEpoch == 0 && tx.level >= event.LevelClaims:
+		markHosted(tx, r)
+	case first == 1 && !concernsLessor(r):
+		tx.tellLessor(r, false) // the run was offered until now
+	case d != nil && d.TakenOver && (d.Deaths > 0 || !d.HasSteps):
+		if after := afterEvents(tx, d, events); after != *d {
+			r.SetDispatch(after)
+			runChanged(tx, r)
+		}
+	}
+}
+
+func afterEvents(tx *transaction, d *event.Dispatch, events []event.Event) event.Dispatch {
+	if tx.level < event.LevelEndings {
+		return d.AfterEvents(events)
+	}
+	return d.AfterProgress(events, tx.now)
+}
+
+func markHosted(tx *transaction, r *stored.Run) {
+	r.ChangeDispatch(func(d *event.Dispatch) { d.Hosted = true })
+	runChanged(tx, r)
+}

@@ -1,0 +1,105 @@
+package rules
+
+import (
+	"math"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A deferred child is an open run that waits for its caller. The command that ends the caller also makes the child ready, or
+// skips it. So it needs no code of the caller, and no end can miss it.
+
+// checkDefer refuses a deferred child that a retry of its caller could not copy.
+func checkDefer(tx *transaction, c *event.CreateRun) event.Refusal {
+	if c.DeferOn == 0 || c.Started == nil {
+		return nil
+	}
+	switch children, bytes := tx.state.OpenRuns.CountDeferred(c.Caller); {
+	case children >= event.MaxDeferred:
+		return &event.TooLarge{What: "deferred children of one run", Limit: event.MaxDeferred}
+	case bytes+uint64(len(c.Started.Raw)) > event.MaxDeferredBytes:
+		return &event.TooLarge{What: "bytes in the inputs of a run's deferred children", Limit: event.MaxDeferredBytes}
+	}
+	return nil
+}
+
+// startDeferred is called after a run has ended. r must be the active overlay's copy.
+func startDeferred(tx *transaction, r *stored.Run) error {
+	started := 0
+	for _, o := range tx.state.OpenRuns.Called(r.ID) {
+		if !o.Await().Caller {
+			continue
+		}
+		child, err := tx.state.RunOf(o.SID)
+		if err != nil {
+			return err
+		}
+		child = writableRun(tx, child)
+		d := *child.Dispatch
+		if d.CallerStatus = r.Status; d.DeferOn.Has(r.Status) {
+			d.Await, d.CallTimeout = event.Await{}, d.CallTimeout.Begun(tx.now)
+			moveOn(tx, child, d)
+			started++
+		} else if err := skipDeferred(tx, child, d); err != nil {
+			return err
+		}
+	}
+	if started > 0 && r.Status != event.StatusCompleted && r.Status != event.StatusWaiting {
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Cleanups = started })
+		runChanged(tx, r)
+	}
+	return nil
+}
+
+// skipDeferred ends a deferred child that no host has seen, with d as its dispatch.
+func skipDeferred(tx *transaction, child *stored.Run, d event.Dispatch) error {
+	child = writableRun(tx, child)
+	d.Turn, d.CallTimeout.At = event.TurnSkipped, 0
+	child.SetDispatch(d)
+	_, err := endByCluster(tx, child, event.StatusCancelled, math.MaxUint64)
+	return err
+}
+
+// checkCopies refuses a retry if its caller's cleanup has begun, or if the id of a deferred child is used.
+func checkCopies(tx *transaction, c *event.CreateRun, retried *stored.Run) (event.Refusal, error) {
+	if retried != nil && !c.Force && state.CleanedUp(tx.state, retried) {
+		return &event.NotRetryable{Reason: event.RetryCleanedUp}, nil
+	}
+	for i := range c.Deferred {
+		if _, refusal, err := existingRun(tx, c.Deferred[i].Run); err != nil || refusal == nil || refusal.Code() != event.CodeRunNotFound {
+			return event.ErrRunExists.(event.Refusal), err
+		}
+	}
+	return nil, nil
+}
+
+// deferAgain gives a new retry its deferred children. Those of the failed run must not begin beside the retry, so it skips them.
+func deferAgain(tx *transaction, retry, failed *stored.Run, copies []event.DeferredChild) error {
+	for _, o := range tx.state.OpenRuns.UnstartedCleanups(failed.ID) {
+		child, err := tx.state.RunOf(o.SID)
+		if err == nil {
+			err = skipDeferred(tx, child, *child.Dispatch)
+		}
+		if err != nil {
+			return err
+		}
+		failed = writableRun(tx, failed)
+		failed.ChangeDispatch(func(d *event.Dispatch) { d.Cleanups-- })
+		runChanged(tx, failed)
+	}
+	for i := range copies {
+		c := &copies[i]
+		child := event.CreateRun{
+			Run: c.Run, Thread: event.ThreadID(c.Run), Started: &c.Started, Agent: c.Agent, Limit: c.Limit, TimeoutMs: c.TimeoutMs, DeferOn: c.On,
+			Caller: retry.ID, RetainMs: retry.RetainMs, Sender: &event.Sender{Creator: retry.Author()},
+		}
+		// There is no refusal, because the same event was accepted for the child of the failed run.
+		if _, err := startNewRun(tx, tx.freePosition, &child, retry, nil); err != nil {
+			return err
+		}
+		tx.freePosition++
+	}
+	return nil
+}

@@ -1,0 +1,73 @@
+package rules
+
+import (
+	"math"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A run takes the messages of a queued run with an ordinary append. That append has the messages, and an [event.TakeRecord].
+// The same command ends the queued run. So a message is either taken or becomes the next turn, and never both.
+
+// takeInbox ends the queued runs that events take. It must be the last check of an append, because it changes the state.
+func takeInbox(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
+	taken, refusal, err := checkTakes(tx, r, events)
+	if refusal != nil || err != nil {
+		return refusal, err
+	}
+	return nil, endTaken(tx, r, taken)
+}
+
+// checkTakes returns the queued runs that events take. It refuses the events unless these are the first ones of the inbox.
+func checkTakes(tx *transaction, r *stored.Run, events []event.Event) (taken []*stored.Run, refusal event.Refusal, err error) {
+	for i := range events {
+		n, ok := event.Takes(&events[i])
+		if !ok || tx.level < event.LevelClaims {
+			continue
+		}
+		inbox := tx.state.OpenRuns.Inbox(r.SID, tx.now)
+		if len(inbox) <= len(taken) || inbox[len(taken)].Ordinal != n {
+			return nil, &event.InvalidEvent{Index: i, Reason: "the inbox has changed, so it must be read again"}, nil
+		}
+		queued, err := tx.state.RunOf(inbox[len(taken)].SID)
+		if err != nil {
+			return nil, nil, err
+		}
+		taken = append(taken, queued)
+	}
+	return taken, nil, nil
+}
+
+// endTaken ends the runs whose messages r takes.
+func endTaken(tx *transaction, r *stored.Run, taken []*stored.Run) error {
+	for _, queued := range taken {
+		queued = writableRun(tx, queued)
+		queued.ChangeDispatch(func(d *event.Dispatch) { d.Turn, d.NewestAsker, d.TakenBy = event.TurnSkipped, stored.StreamID{}, r.ID })
+		if _, err := endByCluster(tx, queued, event.StatusCompleted, math.MaxUint64); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// queueChanged wakes the runs of a thread that wait for a message, and have one now.
+func queueChanged(tx *transaction, thread event.ThreadID) error {
+	return wakeInThread(tx, thread, func(o *stored.OpenRun) event.Await { return afterInbox(tx, o.SID, o.Await()) })
+}
+
+// afterInbox returns what is left of a run's wait with its present inbox. No command tells a queued run that its start time
+// has come. So the wait for its message ends at that time.
+func afterInbox(tx *transaction, sid stored.StreamID, await event.Await) event.Await {
+	if !await.Message {
+		return await
+	}
+	switch opens, ok := tx.state.OpenRuns.InboxOpens(sid); {
+	case !ok:
+	case opens <= tx.now:
+		return event.Await{}
+	case await.Until == 0 || opens < await.Until:
+		await.Until = opens
+	}
+	return await
+}

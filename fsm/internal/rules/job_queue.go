@@ -1,0 +1,170 @@
+package rules
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// The queue of a thread consists of its open runs with [event.TurnQueued]. The oldest open run is never queued: the command
+// that ends the run before it also gives it its turn.
+
+// checkQueue refuses a run for which the queue of its thread has no room.
+func checkQueue(tx *transaction, c *event.CreateRun) event.Refusal {
+	if c.Enqueue && !c.Interrupt && len(tx.state.OpenRuns.Queued(c.Thread)) >= event.MaxQueuedRuns {
+		return &event.QueueFull{Limit: event.MaxQueuedRuns}
+	}
+	return nil
+}
+
+// planRun decides which hosts can get a new run, and what it waits for. The run must not be in the state yet. checkEvents has
+// accepted its first events.
+func planRun(tx *transaction, r *stored.Run, c *event.CreateRun, events []event.Event) error {
+	if c.Holder != "" || len(events) != 1 {
+		return nil
+	}
+	d := event.Dispatch{Agent: c.Agent, Limit: c.Limit, StartAt: startTime(tx, c), Caller: c.Caller, Job: c.Job}
+	if err := inheritDispatch(tx, &d, r.Thread, events[0].Header.Dialogue); err != nil {
+		return err
+	}
+	if (c.Enqueue || c.Interrupt) && len(tx.state.OpenRuns.InThread(r.Thread)) > 0 {
+		pending, err := pendingInterrupts(tx, r.Thread)
+		if err != nil {
+			return err
+		}
+		d.Turn = event.TurnQueued
+		for _, i := range pending {
+			if bytes.Compare(i.AskedBy[:], d.NewestAsker[:]) > 0 && !resumes(&events[0], i.ID) {
+				d.NewestAsker = i.AskedBy
+			}
+		}
+	} else {
+		d.Await = d.AwaitStart(tx.now)
+	}
+	r.SetDispatch(d)
+	return nil
+}
+
+// resumes reports whether an event answers an interrupt.
+func resumes(e *event.Event, interrupt string) bool {
+	return e.Header.Dialogue != nil && slices.ContainsFunc(e.Header.Dialogue.Answers, func(a event.Answer) bool { return a.InterruptID == interrupt })
+}
+
+// inheritDispatch gives a run that answers a question the agent, the limit, the job and the caller of the run that asked.
+func inheritDispatch(tx *transaction, d *event.Dispatch, thread event.ThreadID, said *event.Dialogue) error {
+	if said == nil || len(said.Answers) == 0 {
+		return nil
+	}
+	pending, err := pendingInterrupts(tx, thread)
+	question := pending[stored.FingerprintOf(said.Answers[0].InterruptID)]
+	if question == nil || err != nil { // see repeatsAnswer: a retry inherits from the failed run
+		return err
+	}
+	asker, err := tx.state.RunOf(question.AskedBy)
+	if err == nil {
+		inheritFrom(d, asker.Dispatch.OrZero())
+	}
+	return err
+}
+
+// inheritFrom adds what the run has not chosen itself.
+func inheritFrom(d *event.Dispatch, from event.Dispatch) {
+	d.Agent, d.Limit = cmp.Or(d.Agent, from.Agent), cmp.Or(d.Limit, from.Limit)
+	d.Job = d.Inheriting(from.Job)
+	joinCall(d, from)
+}
+
+// pendingInterrupts returns the open questions of a thread by the hash of their ids.
+func pendingInterrupts(tx *transaction, thread event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
+	t, err := tx.state.FindThread(thread)
+	if err != nil || t.Interrupts == 0 {
+		return nil, err
+	}
+	all, err := tx.state.InterruptsOf(&t, thread)
+	pending := make(map[stored.Fingerprint]*stored.Interrupt)
+	for id, i := range all {
+		if i.Status == event.InterruptPending {
+			pending[id] = i
+		}
+	}
+	return pending, err
+}
+
+// interruptThread cancels the open runs of a thread that are older than r. It begins with the newest, so that none of them
+// gets its turn meanwhile.
+func interruptThread(tx *transaction, r *stored.Run) error {
+	open := tx.state.OpenRuns.InThread(r.Thread)
+	for _, o := range slices.Backward(slices.Clone(open[:len(open)-1])) {
+		older, err := tx.state.RunOf(o.SID)
+		if err == nil && !older.Ended() {
+			_, err = requestCancel(tx, older, event.DefaultCancelWithinMs)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// passTurnOn is called after a run of the thread has ended. It gives the oldest open run its turn, if that run is queued.
+func passTurnOn(tx *transaction, thread event.ThreadID) error {
+	open := tx.state.OpenRuns.InThread(thread)
+	if len(open) == 0 || !open[0].Queued() && (!open[0].Await().Retry || passedByRetry(tx, open)) {
+		return nil
+	}
+	r, err := tx.state.RunOf(open[0].SID)
+	if err != nil {
+		return err
+	}
+	tx.changes.Relabel(r) // it can get the agent of a question
+	d := *r.Dispatch
+	if err := dismissQuestions(tx, r, &d); err != nil {
+		return err
+	}
+	d.Turn, d.NewestAsker, d.Await = event.TurnCome, stored.StreamID{}, d.AwaitStart(tx.now)
+	if passedByRetry(tx, open) {
+		d.Await = event.Await{Retry: true}
+	}
+	moveOn(tx, writableRun(tx, r), d)
+	return nil
+}
+
+// dismissQuestions cancels the questions that were asked, or have opened again, since a queued run was created. The user has
+// said something else instead. No event has these answers, so they stay if the run fails. If a child has asked, its
+// call goes on in this run: d gets the caller.
+func dismissQuestions(tx *transaction, r *stored.Run, d *event.Dispatch) error {
+	pending, err := pendingInterrupts(tx, r.Thread)
+	if err != nil || len(pending) == 0 {
+		return err
+	}
+	t, err := writableThread(tx, r.Thread)
+	if err != nil {
+		return err
+	}
+	all, err := tx.state.InterruptsOf(&t.ThreadHead, r.Thread)
+	if err != nil {
+		return err
+	}
+	known := r.Dispatch.NewestAsker
+	if r.Dispatch.Await.Retry { // it has dismissed the older questions at its first turn
+		known = r.SID
+	}
+	for _, id := range stored.SortedKeys(pending) {
+		i := *pending[id]
+		asker, err := tx.state.RunOf(i.AskedBy)
+		if err != nil {
+			return err
+		}
+		if bytes.Compare(i.AskedBy[:], known[:]) > 0 || asker.EndedAt > r.StartedAt {
+			i.Status, i.Answerer = event.InterruptCancelled, r.ID
+			setInterrupt(tx, t, r.Thread, all, i)
+			if from := asker.Dispatch.OrZero(); from.Caller != "" {
+				inheritFrom(d, from)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,64 @@
+package rules
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A retry takes the turn of the failed run. Messages that were queued behind that run, and that no host has seen, are older than
+// the retry but come after it: see [event.Await.Retry] and inTurnOrder in package project.
+
+// retryRun creates the run that continues the failed run c.Parent. If that retry is the newest run of the thread already, the
+// result is that run. So a failed run has at most one.
+func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, error) {
+	failed, refusal, err := existingRun(tx, c.Parent)
+	switch {
+	case refusal != nil || err != nil:
+		return event.Result{Refusal: refusal}, err
+	case !failed.Failed() || failed.Thread != c.Thread:
+		return refuse(&event.NotRetryable{Reason: event.RetryStatus}), nil
+	}
+	after, err := state.FindSequel(tx.state, failed, tx.level)
+	switch {
+	case err != nil:
+		return event.Result{}, err
+	case after.MovedOn:
+		return refuse(&event.NotRetryable{Reason: event.RetryMovedOn}), nil
+	case after.Retry != nil:
+		return event.Result{Run: after.Retry.View()}, nil
+	}
+	if _, refusal, err := existingRun(tx, c.Run); err != nil || refusal == nil || refusal.Code() != event.CodeRunNotFound {
+		return refuse(event.ErrRunExists), err
+	}
+	d := failed.Dispatch.OrZero()
+	c.Agent, c.Limit, c.RetainMs, c.Metadata = d.Agent, d.Limit, failed.RetainMs, failed.Metadata
+	if c.TakeoverMs = failed.TakeoverMs; stored.OrZero(c.TakeoverMs) == 0 {
+		c.TakeoverMs = new(int64(event.DefaultReleaseWindowMs)) // the failed run had its host from the start
+	}
+	if !failed.Strict {
+		c.Grammar = event.GrammarLenient
+	}
+	c.Enqueue = after.Behind
+	result, err := createNewRun(tx, position, c, failed)
+	if result.Created && err == nil && after.Waiting != nil && !after.Waiting.Dispatch.Unheard() {
+		r := writableRun(tx, after.Waiting)
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{Retry: true} })
+		leaseChanged(tx, r, false)
+	}
+	return result, err
+}
+
+// passedByRetry reports whether the oldest of a thread's open runs must wait for a retry that was created after it.
+func passedByRetry(tx *transaction, open []*stored.OpenRun) bool {
+	return tx.level >= event.LevelEndings && slices.ContainsFunc(open[1:], func(o *stored.OpenRun) bool { return o.Retry && !o.Queued() })
+}
+
+// takesBack reports whether a retry may repeat its answer to a question that the turn of a queued message has cancelled. It
+// may as long as no host has seen that message.
+func takesBack(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
+	by, gone, err := existingRun(tx, i.Answerer)
+	return gone == nil && err == nil && by.Thread == r.Thread && state.Unseen(by), err
+}

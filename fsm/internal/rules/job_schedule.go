@@ -1,0 +1,120 @@
+package rules
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// Apply never reads an expression or a zone, because nodes can have different zone data. The leader computes each next time,
+// also the first one: see read.ScheduleReader.DueSchedules.
+
+// putSchedule creates or replaces a schedule.
+func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
+	if ownerRevoked(tx, c.Owner) { // the request was already on its way
+		return refuse(event.ErrKeyNotFound)
+	}
+	s := stored.Schedule{ID: c.ID, SchedulePlan: c.Plan, Owner: c.Owner}
+	size := tx.state.Schedules.Size(event.Tenant(c.ID)) + s.Size()
+	old := tx.state.Schedules.Find(c.ID)
+	if old != nil {
+		s.Paused, s.ScheduleProgress, size = old.Paused, old.ScheduleProgress, size-old.Size()
+	}
+	if c.Paused != nil {
+		s.Paused = *c.Paused
+	}
+	switch {
+	case size > event.MaxScheduleBytes:
+		return refuse(&event.TooLarge{What: "bytes in the schedules of a tenant", Limit: event.MaxScheduleBytes})
+	case old == nil || !s.SameTimes(&old.SchedulePlan):
+		s.Next, s.Since = 0, tx.clock().TimeOfDay()
+	case s.Equal(&old.SchedulePlan) && s.Owner == old.Owner && s.Paused == old.Paused:
+		return event.Result{}
+	}
+	key, _ := stored.ScheduleKeys(s.ID)
+	setPair(tx, key, s.EncodeSettings())
+	keepProgress(tx, s)
+	return event.Result{Created: old == nil}
+}
+
+// deleteSchedule removes a schedule. Its input is content, like that of a run, so it must leave the files.
+func deleteSchedule(tx *transaction, id event.ScheduleID) event.Result {
+	if tx.state.Schedules.Find(id) != nil {
+		tx.state.Schedules.Remove(id)
+		settings, progress := stored.ScheduleKeys(id)
+		setPair(tx, settings, stored.Forgotten)
+		setPair(tx, progress, stored.Forgotten)
+		noteErasure(tx)
+	}
+	return event.Result{}
+}
+
+// fireSchedule moves a schedule on to its next time, and creates the run for the present one unless it must be skipped.
+func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.Result, error) {
+	now := tx.clock().TimeOfDay()
+	old := tx.state.Schedules.Find(c.ID)
+	if old == nil || old.Version != c.Version || tx.state.Agents.Load().Paused || c.Run != nil && c.Run.ScheduledAt > now {
+		return refuse(event.ErrStaleVerdict), nil
+	}
+	s := *old
+	s.Next, s.Since = c.Next, now
+	if c.Run != nil && !skipsTime(tx, old, now) {
+		// The id can be in use, for example after the clocks were wrong. Then the time has had its run.
+		created, err := createRun(tx, position, c.Run)
+		if err != nil {
+			return event.Result{}, err
+		}
+		if created.Run != nil && created.Run.ScheduledAt == c.Run.ScheduledAt {
+			s.LastRun = c.Run.Run
+		}
+	}
+	keepProgress(tx, s)
+	return event.Result{}, nil
+}
+
+// skipsTime reports whether the schedule's key has expired, or its last run is open. A retry or an answer continues that run.
+func skipsTime(tx *transaction, s *stored.Schedule, now event.Time) bool {
+	end := state.ScheduleExpiry(tx.state.AccessKeys, s)
+	return end != 0 && end <= now || len(tx.state.OpenRuns.InThread(event.ThreadID(s.LastRun))) > 0
+}
+
+func ownerRevoked(tx *transaction, o event.ScheduleOwner) bool {
+	return o.Revocable && tx.state.AccessKeys.Find(o.Key) == nil
+}
+
+// revokeSchedules removes the schedules of keys that no longer exist.
+func revokeSchedules(tx *transaction) {
+	for _, s := range slices.Backward(slices.Collect(tx.state.Schedules.From(""))) {
+		if ownerRevoked(tx, s.Owner) {
+			deleteSchedule(tx, s.ID)
+		}
+	}
+}
+
+// rewindSchedules is called when the time of day has gone back. A next time that was computed with the wrong clock could be
+// years away, so the leader must compute it again.
+func rewindSchedules(tx *transaction) {
+	now := tx.clock().TimeOfDay()
+	for old := range tx.state.Schedules.From("") {
+		if s := *old; s.Since > now {
+			s.Next, s.Since = 0, now
+			keepProgress(tx, s)
+		}
+	}
+}
+
+// keepProgress makes s the present schedule, and stores its progress.
+func keepProgress(tx *transaction, s stored.Schedule) {
+	s.Version = tx.index
+	tx.state.Schedules.Set(&s)
+	_, key := stored.ScheduleKeys(s.ID)
+	setPair(tx, key, s.EncodeProgress())
+}
+
+func setPair(tx *transaction, key, value []byte) {
+	tx.changes.SetPair(key, value)
+	tx.effects.Write(key)
+	tx.effects.Write(value)
+}

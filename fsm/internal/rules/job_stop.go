@@ -1,0 +1,317 @@
+package rules
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// From [event.LevelEndings] on, a cancel or a timeout reaches all descendants of a run, except deferred children and theirs.
+// [stopCalls] goes down to those that are open or have a question. What appears later, such as an answer or a question that
+// opens again, looks up: see [settleCalls].
+
+// stopRun stops an open run, or closes the questions of an ended child. In both cases it stops what is below the run, unless
+// only a question has expired.
+func stopRun(tx *transaction, r *stored.Run, why event.Stop, withinMs int64) error {
+	if !r.Ended() {
+		_, err := requestStop(tx, r, why, withinMs)
+		return err
+	}
+	if err := closeQuestions(tx, r, why); err != nil || why == event.StopExpiry {
+		return err
+	}
+	return stopCalls(tx, r.Thread, r.Work(), why, withinMs)
+}
+
+// stopCalls stops the calls that [eachCall] finds, and all calls below them.
+func stopCalls(tx *transaction, thread event.ThreadID, work event.RunID, why event.Stop, withinMs int64) error {
+	return eachCall(tx, thread, work, func(call event.ThreadID, live []stored.StreamID) error {
+		if err := eachLive(tx, live, func(r *stored.Run) error { return stopRun(tx, r, why, withinMs) }); err != nil {
+			return err
+		}
+		return stopCalls(tx, call, "", why, withinMs)
+	})
+}
+
+// eachCall calls f with the live calls from a thread that are not deferred, and with their [liveRuns]. Unless work is empty, it
+// takes only the calls of that [stored.Head.Work].
+func eachCall(tx *transaction, thread event.ThreadID, work event.RunID, f func(call event.ThreadID, live []stored.StreamID) error) error {
+	for _, call := range tx.state.OpenRuns.Calls.Below(thread) {
+		live := liveRuns(tx, call)
+		child, err := newestChild(tx, call, live)
+		if err != nil {
+			return err
+		}
+		if child != nil && child.Dispatch.DeferOn != 0 {
+			continue
+		}
+		own, err := belongsTo(tx, call, child, work)
+		if own && err == nil {
+			err = f(call, live)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// liveRuns returns the children in a call's thread that are open or have a pending question. The newest comes first, so that no
+// queued one gets its turn while they are stopped.
+func liveRuns(tx *transaction, call event.ThreadID) []stored.StreamID {
+	live := slices.Clone(tx.state.OpenRuns.Calls.Askers(call))
+	for _, o := range tx.state.OpenRuns.InThread(call) {
+		if o.Caller() != "" {
+			live = append(live, o.SID)
+		}
+	}
+	slices.Reverse(live)
+	return live
+}
+
+// eachLive calls f with those of the runs that are still live when their turn comes.
+func eachLive(tx *transaction, live []stored.StreamID, f func(*stored.Run) error) error {
+	for _, sid := range live {
+		r, err := tx.state.RunOf(sid)
+		if err == nil && (!r.Ended() || r.Asks()) {
+			err = f(r)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// newestChild returns a run that says to whom a call belongs, or nil if that run is deleted.
+func newestChild(tx *transaction, call event.ThreadID, live []stored.StreamID) (*stored.Run, error) {
+	if len(live) > 0 {
+		return tx.state.RunOf(live[0])
+	}
+	r, _, err := state.FindCall(tx.state, call)
+	return r, err
+}
+
+// belongsTo reports whether a run of that work has made a call. With an empty work, every call counts. If the child or its caller
+// is deleted, only their order is known: the call counts if it was made after the work began.
+func belongsTo(tx *transaction, call event.ThreadID, child *stored.Run, work event.RunID) (bool, error) {
+	if child != nil {
+		caller, gone, err := existingRun(tx, child.Caller())
+		if work == "" || gone == nil {
+			return err == nil && (work == "" || caller.Work() == work), err
+		}
+	}
+	made, err := tx.state.FindName(event.RunID(call))
+	switch {
+	case errors.Is(err, event.ErrRunNotFound): // the thread only looks like that of a call
+		return false, nil
+	case err != nil || work == "":
+		return err == nil, err
+	}
+	began, err := tx.state.FindName(work)
+	if errors.Is(err, event.ErrRunNotFound) {
+		return false, nil
+	}
+	return began.SID.Order() < made.SID.Order(), err
+}
+
+// closeQuestions ends the call of a child that waits for an answer. It cancels the child's questions. Those that have expired
+// stay so, because readers shall see the reason.
+func closeQuestions(tx *transaction, r *stored.Run, why event.Stop) error {
+	t, err := writableThread(tx, r.Thread)
+	if err != nil {
+		return err
+	}
+	all, err := tx.state.InterruptsOf(&t.ThreadHead, r.Thread)
+	if err != nil {
+		return err
+	}
+	for _, id := range stored.SortedKeys(all) {
+		i := *all[id]
+		expired := why == event.StopExpiry && i.Terms.Expired(tx.clock().TimeOfDay())
+		if i.AskedBy == r.SID && i.Status == event.InterruptPending && !expired {
+			i.Status = event.InterruptCancelled
+			setInterrupt(tx, t, r.Thread, all, i)
+		}
+	}
+	r = writableRun(tx, r)
+	r.UpdatedAt = tx.now
+	changeChild(tx, r, func(d *event.Dispatch) { d.Stop, d.Asks, d.ExpiresAt = why, false, 0 })
+	return wakeCallers(tx, r)
+}
+
+// expiryOf returns the log's time at which a question expires, or 0.
+func expiryOf(tx *transaction, i *stored.Interrupt) event.Time {
+	if i.Terms.ExpiresAt == 0 {
+		return 0
+	}
+	return tx.clock().LogTime(i.Terms.ExpiresAt, 0)
+}
+
+// changeChild changes the dispatch of a child, which can have ended.
+func changeChild(tx *transaction, r *stored.Run, change func(*event.Dispatch)) {
+	r = writableRun(tx, r)
+	r.ChangeDispatch(change)
+	if r.Ended() {
+		tx.changes.Mark(r.SID, stored.ChangeAsks, 32)
+		tx.state.OpenRuns.ChangeAsker(r)
+	} else {
+		tx.noteLease(r, false)
+	}
+	runChanged(tx, r)
+	tx.touchRun(r)
+}
+
+// callChanged notes that a thread has a new child, or that its questions have changed.
+func callChanged(tx *transaction, thread event.ThreadID) {
+	if tx.level >= event.LevelEndings && event.IsCallThread(thread) && (len(tx.calls) == 0 || tx.calls[len(tx.calls)-1] != thread) {
+		tx.calls = append(tx.calls, thread)
+	}
+}
+
+// settleCalls is the end of each command. In the threads of [callChanged], it notes which children have questions, and stops
+// those that come too late.
+func settleCalls(tx *transaction) error {
+	for len(tx.calls) > 0 {
+		call := tx.calls[0]
+		tx.calls = tx.calls[1:]
+		if err := markAskers(tx, call); err != nil {
+			return err
+		}
+		err := eachLive(tx, liveRuns(tx, call), func(r *stored.Run) error {
+			why, err := lateStop(tx, r)
+			if why == event.StopNone || err != nil {
+				return err
+			}
+			return stopRun(tx, r, why, event.DefaultCancelWithinMs)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// markAskers sets [event.Ending.Asks] and [event.Ending.ExpiresAt] in a call's thread.
+func markAskers(tx *transaction, call event.ThreadID) error {
+	pending, err := pendingInterrupts(tx, call)
+	if err != nil {
+		return err
+	}
+	askers := slices.Clone(tx.state.OpenRuns.Calls.Askers(call))
+	expiries := make(map[stored.StreamID]event.Time)
+	for _, id := range stored.SortedKeys(pending) {
+		i := pending[id]
+		askers = append(askers, i.AskedBy)
+		if first, at := expiries[i.AskedBy], expiryOf(tx, i); first == 0 || at != 0 && at < first {
+			expiries[i.AskedBy] = at
+		}
+	}
+	for _, sid := range askers {
+		r, err := tx.state.RunOf(sid)
+		if err != nil {
+			return err
+		}
+		d := r.Dispatch.OrZero()
+		expiresAt, asks := expiries[sid]
+		if d.Caller != "" && d.Stop != event.StopExpiry && (d.Asks != asks || d.ExpiresAt != expiresAt) {
+			changeChild(tx, r, func(d *event.Dispatch) { d.Asks, d.ExpiresAt = asks, expiresAt })
+		}
+	}
+	return nil
+}
+
+// lateStop returns why a live child must stop: its time is over, or a run above it has been stopped.
+func lateStop(tx *transaction, r *stored.Run) (event.Stop, error) {
+	if r.Ended() && r.Dispatch.Stop != event.StopNone { // a question has opened again
+		return r.Dispatch.Stop, nil
+	}
+	for child := r; child.Caller() != "" && child.Dispatch.DeferOn == 0; {
+		caller, gone, err := existingRun(tx, child.Caller())
+		if err != nil {
+			return event.StopNone, err
+		}
+		if gone != nil {
+			if why, err := stopOfAnswer(tx, r); why != event.StopNone || err != nil {
+				return why, err
+			}
+			break
+		}
+		if why, err := stopOfWork(tx, caller, child); why != event.StopNone || err != nil {
+			return why, err
+		}
+		if !caller.Ended() { // a stop from further above would have reached it
+			break
+		}
+		child = caller
+	}
+	return overdue(tx, r), nil
+}
+
+// stopOfAnswer returns the stop that has reached the newest run after a child with a question. Nothing else remembers that stop
+// if the caller is deleted before the question opens again.
+func stopOfAnswer(tx *transaction, asker *stored.Run) (why event.Stop, err error) {
+	if tx.level < event.LevelJobs || !asker.Ended() {
+		return event.StopNone, nil
+	}
+	for r := asker; r != nil && err == nil; r, _, err = state.FindNext(tx.state, r) {
+		why = r.Dispatch.OrZero().Stop
+	}
+	if why != event.StopCaller && why != event.StopTimeout {
+		why = event.StopNone
+	}
+	return why, err
+}
+
+// stopOfWork returns the stop that a child gets from its caller, or from the runs that have continued the caller. A cancel
+// counts for ever. After a timeout, the child can be retried.
+func stopOfWork(tx *transaction, caller, child *stored.Run) (_ event.Stop, err error) {
+	for r := caller; r != nil && err == nil && r.Work() == caller.Work(); r, _, err = state.FindNext(tx.state, r) {
+		switch d := r.Dispatch.OrZero(); {
+		case d.Stop == event.StopTimeout && (!r.Ended() || child.StartedAt < r.UpdatedAt):
+			return event.StopTimeout, nil
+		case d.Stop == event.StopTimeout:
+		case d.Stop == event.StopCaller, r.CancelRequested, r.Status == event.StatusCancelled:
+			return event.StopCaller, nil
+		case !r.Ended(), r.Status == event.StatusCompleted:
+			return event.StopNone, nil
+		}
+	}
+	return event.StopNone, err
+}
+
+// markOlderAskers finds the children that have asked before [event.LevelEndings], so that cancels and expiries reach them.
+func markOlderAskers(tx *transaction) error {
+	asked := make(map[stored.InterruptKey]stored.StreamID)
+	note := func(key stored.InterruptKey, i *stored.Interrupt) {
+		if delete(asked, key); i != nil && i.Status == event.InterruptPending {
+			asked[key] = i.AskedBy
+		}
+	}
+	if err := stored.ScanAllInterrupts(tx.state.Latest.Txn, note); err != nil {
+		return err
+	}
+	for _, o := range slices.Backward(tx.state.Overlays()) {
+		for thread, of := range o.Interrupts {
+			for id, i := range of {
+				note(stored.InterruptKey{Thread: thread, ID: id}, i)
+			}
+		}
+	}
+	var threads []event.ThreadID
+	for _, sid := range asked { // in any order: the threads are sorted below
+		r, err := tx.state.RunOf(sid)
+		if err != nil {
+			return err
+		}
+		threads = append(threads, r.Thread)
+	}
+	slices.Sort(threads)
+	for _, thread := range threads {
+		callChanged(tx, thread)
+	}
+	return nil
+}

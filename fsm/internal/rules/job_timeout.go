@@ -1,0 +1,81 @@
+package rules
+
+import (
+	"math"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A run that times out is cancelled with [event.StopTimeout]. So hosts of every version stop it. Only its end differs: the
+// cluster always writes it, and the run fails.
+
+// planTimeouts gives a new run its timeouts. A retry gets those of the failed run, and their time begins again.
+func planTimeouts(tx *transaction, d *event.Dispatch, c *event.CreateRun, retried *stored.Run) {
+	switch {
+	case retried != nil:
+		from := retried.Dispatch.OrZero()
+		d.Timeout, d.CallTimeout = event.Timeout{Ms: from.Timeout.Ms}, from.CallTimeout.Begun(tx.now)
+	case c.Caller == "":
+		d.Timeout.Ms = c.TimeoutMs
+	case c.DeferOn != 0: // it begins when the caller has ended
+		d.CallTimeout.Ms = c.TimeoutMs
+	default:
+		d.CallTimeout = event.Timeout{Ms: c.TimeoutMs}.Begun(tx.now)
+	}
+}
+
+// beginTimeout is called when a host has got a run, or writes to it. r must be the active overlay's copy.
+func beginTimeout(tx *transaction, r *stored.Run) {
+	if d := r.Dispatch; d != nil && d.Timeout.Ms > 0 && d.Timeout.At == 0 {
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Timeout = d.Timeout.Begun(tx.now) })
+		runChanged(tx, r)
+	}
+}
+
+// timeOut stops a run whose deadline has come.
+func timeOut(tx *transaction, c *event.TimeOut) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	if refusal != nil || err != nil || overdue(tx, r) == event.StopNone {
+		return refuse(event.ErrStaleVerdict), err
+	}
+	if r.Ended() { // settleCalls converts the expiry of its questions again, because the clock can have been corrected
+		callChanged(tx, r.Thread)
+		return event.Result{}, nil
+	}
+	return event.Result{}, stopRun(tx, r, event.StopTimeout, event.DefaultCancelWithinMs)
+}
+
+// overdue returns why the cluster must stop a run by now.
+func overdue(tx *transaction, r *stored.Run) event.Stop {
+	if at, why := r.Deadline(); at != 0 && at <= tx.now {
+		return why
+	}
+	return event.StopNone
+}
+
+// checkLateEnd refuses events with which a host ends a run that has timed out. The host believes in a cancel, or it has not
+// noticed anything. It has stopped working, so the cluster ends the run now.
+func checkLateEnd(tx *transaction, r *stored.Run, walk *event.Walk) (event.Refusal, error) {
+	if !r.Dispatch.TimedOut() || walk == nil || !walk.Ended() {
+		return nil, nil
+	}
+	result, err := endByCluster(tx, r, event.StatusFailed, math.MaxUint64)
+	return &event.RunEnded{TerminalOffset: result.Appended.Tail - 1}, err
+}
+
+// takeOverCalls is called for a new retry. It ends the children that are still following a timeout, so that the retry can
+// continue them. The time of the other calls begins again.
+func takeOverCalls(tx *transaction, retry *stored.Run) error {
+	return eachCall(tx, retry.Thread, retry.Work(), func(_ event.ThreadID, live []stored.StreamID) error {
+		return eachLive(tx, live, func(r *stored.Run) (err error) {
+			switch {
+			case r.Dispatch.TimedOut() && !r.Ended():
+				_, err = endByCluster(tx, r, event.StatusFailed, math.MaxUint64)
+			case r.Dispatch.CallTimeout.Ms > 0:
+				changeChild(tx, r, func(d *event.Dispatch) { d.CallTimeout = d.CallTimeout.Begun(tx.now) })
+			}
+			return err
+		})
+	})
+}

@@ -1,0 +1,141 @@
+package rules
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// releaseToWait lets a run wait without a host. The wait is the same state as that of a new run before its start time.
+func releaseToWait(tx *transaction, c *event.ReleaseToWait) (event.Result, error) {
+	r, refusal, err := heldRun(tx, c.Run, c.Epoch)
+	switch {
+	case refusal != nil || err != nil:
+		return event.Result{Refusal: refusal}, err
+	case r.Lease == event.LeaseStateReleased: // the command is repeated
+		return event.Result{Run: r.View()}, nil
+	case !r.Offered():
+		return refuse(&event.InvalidEvent{Reason: "no claim gets this run, so its host must keep it"}), nil
+	}
+	await := event.Await{Until: c.Until, Message: c.Message, Calls: len(c.Calls) > 0}
+	over, err := isOver(tx, r, c)
+	if err != nil {
+		return event.Result{}, err
+	}
+	events := []event.Event{event.WaitingEvent(await.Wait())}
+	walk, refusal, err := walkEvents(tx, r, events)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	r = writableRun(tx, r)
+	addEvent(tx, r, events[0].Raw)
+	if err := advanceRun(tx, r, walk); err != nil {
+		return event.Result{}, err
+	}
+	r.UpdatedAt = tx.now
+	if over || r.CancelRequested {
+		err = releaseRun(tx, r, nil)
+	} else {
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = afterInbox(tx, r.SID, await) })
+		err = leaveHost(tx, r, nil, event.ChangeSleeping)
+	}
+	leaseChanged(tx, r, false)
+	if r.CancelRequested && err == nil {
+		_, err = endByCluster(tx, r, event.StatusCancelled, event.MaxClosingAtOnce)
+	}
+	return event.Result{Run: r.View()}, err
+}
+
+// heldRun returns an open run for a command of the host with that epoch.
+func heldRun(tx *transaction, id event.RunID, epoch event.Epoch) (*stored.Run, event.Refusal, error) {
+	r, refusal, err := existingRun(tx, id)
+	switch {
+	case refusal != nil || err != nil:
+		return nil, refusal, err
+	case epoch != r.Epoch || r.Epoch == 0:
+		return nil, &event.Fenced{Epoch: epoch, CurrentEpoch: r.Epoch}, nil
+	case r.Ended():
+		return nil, &event.RunEnded{TerminalOffset: r.Terminal}, nil
+	}
+	return r, nil, nil
+}
+
+// isOver reports whether something has happened already that would end a wait.
+func isOver(tx *transaction, r *stored.Run, c *event.ReleaseToWait) (bool, error) {
+	if c.Until != 0 && c.Until <= tx.now || c.Until == 0 && !c.Message && len(c.Calls) == 0 {
+		return true, nil
+	}
+	if c.Message && len(tx.state.OpenRuns.Inbox(r.SID, tx.now)) > 0 {
+		return true, nil
+	}
+	for _, call := range c.Calls {
+		if _, ended, err := state.FindCall(tx.state, call.Thread(r.Thread)); ended || err != nil {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// shortenWait replaces the wait of a run by what is left of it. If nothing is left, the run wakes.
+func shortenWait(tx *transaction, r *stored.Run, left event.Await) {
+	d := *r.Dispatch
+	d.Await = left
+	moveOn(tx, writableRun(tx, r), d)
+}
+
+// wakeInThread shortens the waits in a thread to what left returns. It also tells the hosts that wait there and keep their runs.
+func wakeInThread(tx *transaction, thread event.ThreadID, left func(*stored.OpenRun) event.Await) error {
+	open := tx.state.OpenRuns.InThread(thread)
+	if len(open) == 0 {
+		return nil
+	}
+	tx.touch(state.WatchedWaits(thread))
+	for _, o := range open {
+		await := left(o)
+		if await == o.Await() {
+			continue
+		}
+		r, err := tx.state.RunOf(o.SID)
+		if err != nil {
+			return err
+		}
+		shortenWait(tx, r, await)
+	}
+	return nil
+}
+
+// setPlace lets a run give up its place in a limit while its host keeps it, and take it back later. Otherwise a run that waits
+// for a child with the same limit could wait for ever.
+func setPlace(tx *transaction, c *event.SetPlace) (event.Result, error) {
+	r, refusal, err := heldRun(tx, c.Run, c.Epoch)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	if !r.Dispatch.Limited() || !r.Lease.Placed() || !c.Yield && r.Dispatch.Place == event.PlaceTaken {
+		return event.Result{Run: r.View()}, nil
+	}
+	place := event.PlaceYielded
+	if !c.Yield {
+		place = tx.state.OpenRuns.PlaceAfterYield(r)
+	}
+	r = writableRun(tx, r)
+	r.ChangeDispatch(func(d *event.Dispatch) { d.Place = place })
+	reviveRun(tx, r)
+	leaseChanged(tx, r, true)
+	v := r.View()
+	switch place {
+	case event.PlaceYielded:
+		err = passPlaceOn(tx, r)
+	case event.PlaceWanted:
+		v.Wait = &event.Wait{For: event.WaitLimit}
+	}
+	return event.Result{Run: v}, err
+}
+
+// startTime returns the log's time at which a new run can start, or 0.
+func startTime(tx *transaction, c *event.CreateRun) event.Time {
+	if c.StartAt == 0 {
+		return 0
+	}
+	return tx.clock().LogTime(c.StartAt, c.SentAt)
+}

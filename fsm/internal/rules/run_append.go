@@ -1,0 +1,136 @@
+package rules
+
+import (
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// applyAppend decides about one batch. The checks have a fixed order: unknown run, epoch, duplicate, ended, waiting,
+// expected offset, producer gap, grammar, inbox. It changes nothing before all checks have passed.
+func applyAppend(tx *transaction, position int, b *event.Batch) (event.Result, error) {
+	r, err := findRun(tx, b.Run)
+	switch {
+	case errors.Is(err, event.ErrRunNotFound):
+		return appendFirst(tx, position, b)
+	case errors.Is(err, event.ErrRunDeleted):
+		return refuse(err), nil
+	case err != nil:
+		return event.Result{}, err
+	}
+	if refusal := checkEpoch(r, b.Epoch); refusal != nil {
+		return event.Result{Refusal: refusal}, nil
+	}
+	p, refusal, err := checkProducer(tx, &r.LogHead, b.Producer)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	if p.repeated() {
+		return p.duplicate(r, b), nil
+	}
+	if r.Ended() {
+		return refuse(&event.RunEnded{TerminalOffset: r.Terminal}), nil
+	}
+	if refusal := checkWaiting(r); refusal != nil {
+		return refuse(refusal), nil
+	}
+	if b.Expect != nil && *b.Expect != r.Tail {
+		return refuse(&event.OffsetConflict{Expected: *b.Expect, Tail: r.Tail}), nil
+	}
+	if refusal := p.gap(); refusal != nil {
+		return event.Result{Refusal: refusal}, nil
+	}
+	walk, refusal, err := checkEvents(tx, r, b.Events, nil)
+	if refusal == nil && err == nil {
+		refusal, err = checkLateEnd(tx, r, walk)
+	}
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	if refusal, err := takeInbox(tx, r, b.Events); refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	return writeBatch(tx, writableRun(tx, r), b, p, walk)
+}
+
+// checkEpoch refuses a writer that does not use the run's current epoch.
+func checkEpoch(r *stored.Run, epoch *event.Epoch) event.Refusal {
+	switch {
+	case epoch == nil && r.Epoch > 0:
+		return &event.EpochRequired{CurrentEpoch: r.Epoch}
+	case epoch != nil && *epoch != r.Epoch:
+		return &event.Fenced{Epoch: *epoch, CurrentEpoch: r.Epoch}
+	}
+	return nil
+}
+
+// writeBatch stores a batch that has passed all checks. r must be the active overlay's copy.
+func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producing, walk *event.Walk) (event.Result, error) {
+	first := r.Tail
+	for i := range b.Events {
+		addBareEvent(tx, r, b.Events[i].Raw)
+	}
+	r.UpdatedAt = tx.now
+	if err := concludeEvents(tx, r, first, b.Events, walk); err != nil {
+		return event.Result{}, err
+	}
+	if p != nil {
+		if err := rememberProducer(tx, &r.LogHead, p, stored.Remembered{First: first, Tail: r.Tail, Body: b.BodyHash}); err != nil {
+			return event.Result{}, err
+		}
+	}
+	reviveRun(tx, r)
+	tx.touchRun(r)
+	tx.noteLease(r, true)
+	tx.effects.Write(r.SID[:])
+	tx.effect(uint64(first), uint64(r.Tail), r.Chain, uint64(r.Epoch), r.Used, uint64(len(r.Open)), r.Producers)
+	return event.Result{Appended: event.Appended{FirstOffset: first, Tail: r.Tail, CancelRequested: r.CancelRequested}}, nil
+}
+
+// appendFirst appends to a run that does not exist. RUN_STARTED creates the run, without a lease.
+func appendFirst(tx *transaction, position int, b *event.Batch) (event.Result, error) {
+	if len(b.Events) == 0 || b.Events[0].Header.Type != event.TypeRunStarted {
+		return refuse(event.ErrRunNotFound), nil
+	}
+	started := &b.Events[0].Header
+	thread := started.ThreadID
+	if thread == "" {
+		thread = event.ThreadID(b.Run)
+	}
+	parent := event.CheckID("parentRunId", string(started.ParentRunID))
+	if started.ParentRunID == "" {
+		parent = nil
+	}
+	for _, err := range []error{event.CheckID("runId", string(b.Run)), event.CheckID("threadId", string(thread)), parent} {
+		if err != nil {
+			return refuse(&event.InvalidEvent{Reason: err.Error()}), nil
+		}
+	}
+	if b.Epoch != nil && *b.Epoch > 0 {
+		return refuse(&event.Fenced{Epoch: *b.Epoch}), nil
+	}
+	if b.Expect != nil && *b.Expect > 0 {
+		return refuse(&event.OffsetConflict{Expected: *b.Expect}), nil
+	}
+	var p *producing
+	if b.Producer != nil {
+		p = &producing{ref: b.Producer}
+		if refusal := p.gap(); refusal != nil {
+			return event.Result{Refusal: refusal}, nil
+		}
+	}
+	r := newRun(tx, position, b.Run, thread, started.ParentRunID, true)
+	r.SetOrigin(b.Sender, nil)
+	walk, refusal, err := checkEvents(tx, r, b.Events, nil)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	if err := planRun(tx, r, &event.CreateRun{}, b.Events); err != nil {
+		return event.Result{}, err
+	}
+	if err := addRun(tx, r); err != nil {
+		return event.Result{}, err
+	}
+	return writeBatch(tx, r, b, p, walk)
+}

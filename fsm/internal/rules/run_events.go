@@ -1,0 +1,172 @@
+package rules
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// How events are added to a run: [checkEvents] checks them, [addBareEvent] adds them, and [concludeEvents] updates
+// everything that depends on them: open spans, used ids, questions and answers, and the run's end.
+
+// walkEvents checks the events against the run's grammar.
+func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*event.Walk, event.Refusal, error) {
+	var damage error
+	w := event.NewWalk(r.Progress(), event.Rules{
+		Strict: r.Strict, Run: r.ID, Thread: r.Thread, Reuse: tx.level >= event.LevelAgentStreams,
+		Used: func(h event.IDHash) bool {
+			ids, err := tx.state.UsedIDs(r)
+			if err != nil {
+				damage = err
+			}
+			return err == nil && ids.Has(h)
+		},
+	})
+	if len(events) == 0 {
+		return nil, &event.InvalidEvent{Reason: "the batch holds no event"}, nil
+	}
+	for i := range events {
+		reason := w.Take(&events[i].Header)
+		if damage != nil {
+			return nil, nil, damage
+		}
+		if reason != "" {
+			return nil, &event.InvalidEvent{Index: i, Reason: reason}, nil
+		}
+	}
+	return w, nil, nil
+}
+
+// checkEvents rejects events that do not fit the run's grammar, and answers to questions that are not open.
+// [concludeEvents] needs the result. sender is nil if the events come from a writer.
+func checkEvents(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (*event.Walk, event.Refusal, error) {
+	walk, refusal, err := walkEvents(tx, r, events)
+	if refusal == nil && err == nil {
+		refusal, err = checkAnswers(tx, r, events, sender)
+	}
+	return walk, refusal, err
+}
+
+// addBareEvent adds an event that was sent without a record around it. An empty run becomes a run of bare events. r
+// must be the active overlay's copy.
+func addBareEvent(tx *transaction, r *stored.Run, raw []byte) {
+	if r.Tail == 0 {
+		r.Framing.Records = false
+	}
+	addEvent(tx, r, raw)
+}
+
+// addEvent adds a bare event. In a run of records, it wraps the event into a record with the next number. r must be the
+// active overlay's copy.
+func addEvent(tx *transaction, r *stored.Run, raw []byte) {
+	if r.Framing.Records {
+		r.Framing.Seq++
+		raw = event.Wrap(make([]byte, 0, len(raw)+event.WrapBytes), r.Framing.Seq, raw)
+	}
+	tx.changes.AddRecord(&r.LogHead, r.Epoch, tx.now, raw)
+}
+
+// concludeEvents updates the run after events that [checkEvents] accepted were added, beginning at offset first. r must
+// be the active overlay's copy.
+func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events []event.Event, walk *event.Walk) error {
+	if err := noteDialogue(tx, r, first, events); err != nil {
+		return err
+	}
+	if noteWriter(tx, r, first, events); r.Tail > 1 { // a host without a lease has got it
+		beginTimeout(tx, r)
+	}
+	return advanceRun(tx, r, walk)
+}
+
+// advanceRun updates the run to the progress of a walk.
+func advanceRun(tx *transaction, r *stored.Run, w *event.Walk) error {
+	o := tx.changes
+	diffSpans(tx, r.SID, r.Open, w.Spans)
+	r.Started, r.Open, r.LastSeq = w.Started, w.Spans, w.LastSeq
+	if len(w.Added) > 0 {
+		ids, err := tx.state.UsedIDs(r)
+		if err != nil {
+			return err
+		}
+		for _, h := range w.Added {
+			ids.Add(h)
+			o.AddUsed(r.SID, h)
+			r.Used++
+			r.UsedXor.Xor(stored.Fingerprint(h))
+		}
+		tx.state.Cache.CountUsed(len(w.Added))
+	}
+	if w.Ended() {
+		r.Status = w.End
+		r.Terminal = r.Tail - 1
+		r.EndedAt = tx.now
+		tx.state.OpenRuns.Remove(r)
+		tx.state.Cache.ForgetUsed(r.SID) // nothing can be added any more
+		o.Mark(r.SID, stored.ChangeEnded, 192)
+		if r.RetainMs != nil {
+			o.Meta.Retention.Own++
+		}
+		noteWaiting(tx, r)
+		touchIndex(tx, r)
+		return noteEnd(tx, r)
+	}
+	return nil
+}
+
+// diffSpans stores the spans that differ. Both lists are sorted by Seq. For most events nothing changes, and both lists
+// share their storage.
+func diffSpans(tx *transaction, s stored.StreamID, old, now []event.Span) {
+	if len(old) == len(now) && (len(old) == 0 || &old[0] == &now[0]) {
+		return
+	}
+	i, j := 0, 0
+	for i < len(old) || j < len(now) {
+		switch {
+		case j == len(now) || i < len(old) && old[i].Seq < now[j].Seq:
+			tx.changes.SetSpan(s, old[i].Seq, nil)
+			i++
+		case i == len(old) || now[j].Seq < old[i].Seq:
+			tx.changes.SetSpan(s, now[j].Seq, &now[j])
+			j++
+		default:
+			if old[i] != now[j] {
+				tx.changes.SetSpan(s, now[j].Seq, &now[j])
+			}
+			i, j = i+1, j+1
+		}
+	}
+}
+
+// noteEnd does what follows from a run's end for its thread, its limit, its calls and for the readers of the stream of changes.
+func noteEnd(tx *transaction, r *stored.Run) error {
+	t, err := writableThread(tx, r.Thread)
+	if err != nil {
+		return err
+	}
+	t.Activity = tx.now
+	if r.Status == event.StatusWaiting {
+		tx.announce(event.ChangeWaiting, r)
+	} else {
+		tx.announce(event.ChangeEnded, r)
+	}
+	if err := startDeferred(tx, r); err != nil {
+		return err
+	}
+	if err := giveBackAnswers(tx, r); err != nil {
+		return err
+	}
+	if err := passPlaceOn(tx, r); err != nil {
+		return err
+	}
+	if r.Status == event.StatusCancelled && !r.CancelRequested { // its host has cancelled it
+		if err := cancelChildren(tx, r, event.DefaultCancelWithinMs); err != nil {
+			return err
+		}
+	}
+	if err := passTurnOn(tx, r.Thread); err != nil {
+		return err
+	}
+	if r.Dispatch.Unheard() {
+		return queueChanged(tx, r.Thread)
+	}
+	return wakeCallers(tx, r)
+}

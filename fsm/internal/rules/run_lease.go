@@ -1,0 +1,283 @@
+package rules
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// acquireLease gives a run's lease to the holder that requests it. A steal succeeds even if another holder's lease is
+// live.
+func acquireLease(tx *transaction, c *event.AcquireLease) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	_, again := r.AcquiredBy(c.Key)
+	if c.IfEpoch != nil && *c.IfEpoch != r.Epoch && !again {
+		return refuse(&event.Fenced{Epoch: *c.IfEpoch, CurrentEpoch: r.Epoch}), nil
+	}
+	return grantLease(tx, r, c)
+}
+
+// grantLease gives a run's lease to a holder with a new epoch, unless another holder's lease is live or the run is not
+// ready. A repeated request gets the same epoch as the first time. So an epoch is never given to two requests, and a
+// request never gets two epochs.
+func grantLease(tx *transaction, r *stored.Run, c *event.AcquireLease) (event.Result, error) {
+	if epoch, ok := r.AcquiredBy(c.Key); ok {
+		return repeated(r, epoch), nil
+	}
+	switch {
+	case r.Ended():
+		return refuse(&event.RunEnded{TerminalOffset: r.Terminal}), nil
+	case r.Lease == event.LeaseStateHeld && r.Holder != c.Holder && !c.Steal:
+		return refuse(&event.LeaseHeld{Holder: r.Holder}), nil
+	case r.RetryOf() != "" && !c.KnowsRetries:
+		return refuse(&event.NotReady{RetryOf: r.RetryOf(), Agent: r.Agent()}), nil
+	}
+	if refusal := cmp.Or(checkReady(tx, r, c.Agent), checkPause(tx, r, c.Holder), checkConcurrency(tx, r)); refusal != nil {
+		return refuse(refusal), nil
+	}
+	r = writableRun(tx, r)
+	holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
+	leaseChanged(tx, r, true)
+	return event.Result{Run: r.View()}, nil
+}
+
+// repeated answers a repeated request that already got an epoch. If another host has acquired the run since then, the
+// answer is Fenced, because the run's current epoch belongs to that host.
+func repeated(r *stored.Run, epoch event.Epoch) event.Result {
+	if epoch != 0 && epoch != r.Epoch {
+		return refuse(&event.Fenced{Epoch: epoch, CurrentEpoch: r.Epoch})
+	}
+	return event.Result{Run: r.View()}
+}
+
+// holdRun makes holder the run's holder, with the next epoch.
+func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int64, key event.IdempotencyKey) {
+	if r.Epoch > 0 && tx.level >= event.LevelAccess {
+		keep := r.Earlier[max(0, len(r.Earlier)-stored.MaxEarlier+1):]
+		r.Earlier = append(append([]event.EpochHolder(nil), keep...), event.EpochHolder{Epoch: r.Epoch, Holder: r.Holder})
+	}
+	r.Epoch++
+	r.Holder, r.LeaseMs, r.Lease = holder, leaseMs, event.LeaseStateHeld
+	if key != (event.IdempotencyKey{}) {
+		keep := r.Acquired[max(0, len(r.Acquired)-stored.MaxAcquisitions+1):]
+		r.Acquired = append(append([]stored.Acquisition(nil), keep...), stored.Acquisition{Key: key, Epoch: r.Epoch})
+	}
+	r.WindowMs = nil
+	if r.Dispatch != nil && r.Dispatch.Place != event.PlaceTaken {
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Place = event.PlaceTaken })
+	}
+	r.UpdatedAt = tx.now
+	if r.TakeoverMs == nil {
+		r.TakeoverMs = new(int64)
+	}
+	beginTimeout(tx, r)
+	tx.announce(event.ChangeAcquired, r)
+}
+
+// leaseChanged adds a change of a run's lease to the state hash, and notifies the lessor and the run's watches.
+func leaseChanged(tx *transaction, r *stored.Run, renewed bool) {
+	runChanged(tx, r)
+	tx.touchRun(r)
+	tx.noteLease(r, renewed)
+}
+
+// reviveLease makes a lapsed lease live again or changes its length, because the holder has renewed it.
+func reviveLease(tx *transaction, c *event.ReviveLease) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	switch {
+	case refusal != nil || err != nil:
+		return event.Result{Refusal: refusal}, err
+	case c.Epoch != r.Epoch:
+		return refuse(&event.Fenced{Epoch: c.Epoch, CurrentEpoch: r.Epoch}), nil
+	case r.Ended():
+		return refuse(&event.RunEnded{TerminalOffset: r.Terminal}), nil
+	case r.Lease == event.LeaseStateLapsed || r.Lease == event.LeaseStateHeld && c.LeaseMs > 0 && c.LeaseMs != r.LeaseMs:
+		r = writableRun(tx, r)
+		r.Lease = event.LeaseStateHeld
+		if c.LeaseMs > 0 {
+			r.LeaseMs = c.LeaseMs
+		}
+		leaseChanged(tx, r, true)
+	}
+	return event.Result{Run: r.View()}, nil
+}
+
+// releaseLease gives up a lease. It is no error if the run has ended: then nothing changes. A host that shuts down does
+// not need to know which of its runs have ended.
+func releaseLease(tx *transaction, c *event.ReleaseLease) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	switch {
+	case refusal != nil || err != nil:
+		return event.Result{Refusal: refusal}, err
+	case c.Epoch != r.Epoch || r.Epoch == 0:
+		return refuse(&event.Fenced{Epoch: c.Epoch, CurrentEpoch: r.Epoch}), nil
+	case r.Ended() || r.Lease == event.LeaseStateReleased:
+		return event.Result{Run: r.View()}, nil
+	}
+	r = writableRun(tx, r)
+	r.UpdatedAt = tx.now
+	err = releaseRun(tx, r, c.TakeoverMs)
+	leaseChanged(tx, r, false)
+	return event.Result{Run: r.View()}, err
+}
+
+// releaseRun leaves the run to a successor. The takeover window is takeoverMs or, if that is nil, at least a default
+// time. r must be the active overlay's copy.
+func releaseRun(tx *transaction, r *stored.Run, takeoverMs *int64) error {
+	return leaveHost(tx, r, takeoverMs, event.ChangeReleased)
+}
+
+// leaveHost is releaseRun with the change that readers get.
+func leaveHost(tx *transaction, r *stored.Run, takeoverMs *int64, change event.ChangeKind) error {
+	window := max(stored.OrZero(r.TakeoverMs), event.DefaultReleaseWindowMs)
+	if takeoverMs != nil {
+		window = *takeoverMs
+	}
+	r.Lease, r.WindowMs = event.LeaseStateReleased, &window
+	tx.announce(change, r)
+	tx.state.OpenRuns.Change(r)
+	return passPlaceOn(tx, r)
+}
+
+// lapseLease lets other hosts acquire a run, because its holder did not renew the lease in time.
+func lapseLease(tx *transaction, c *event.LapseLease) (event.Result, error) {
+	r, stale, err := findJudged(tx, c.Run, c.Epoch, c.Tail)
+	if stale || err != nil || r.Lease != event.LeaseStateHeld {
+		return refuse(event.ErrStaleVerdict), err
+	}
+	r = writableRun(tx, r)
+	r.Lease = event.LeaseStateLapsed
+	tx.announce(event.ChangeLapsed, r)
+	err = leavePlace(tx, r)
+	leaseChanged(tx, r, false)
+	return event.Result{Run: r.View()}, err
+}
+
+// findJudged finds the run of a verdict. stale says that the verdict came too late: since the lessor decided, another
+// host has acquired the run (another epoch), or the run got events (another tail) or ended.
+func findJudged(tx *transaction, id event.RunID, epoch event.Epoch, tail event.Offset) (r *stored.Run, stale bool, err error) {
+	r, refusal, err := existingRun(tx, id)
+	if refusal != nil || err != nil {
+		return nil, true, err
+	}
+	return r, r.Epoch != epoch || r.Tail != tail || r.Ended(), nil
+}
+
+// expireRun ends a run whose host is gone and that no other host has acquired.
+func expireRun(tx *transaction, c *event.ExpireRun) (event.Result, error) {
+	r, stale, err := findJudged(tx, c.Run, c.Epoch, c.Tail)
+	if stale || err != nil {
+		return refuse(event.ErrStaleVerdict), err
+	}
+	if keepsWaiting(tx, r) { // the verdict is older than the setting
+		return lapseLease(tx, &event.LapseLease{Run: c.Run, Epoch: c.Epoch, Tail: c.Tail})
+	}
+	return endByCluster(tx, r, event.StatusLost, c.MaxBytes)
+}
+
+// cancelRun records a request to end a run. If the holder does not end the run, the lessor does.
+func cancelRun(tx *transaction, c *event.CancelRun) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	switch {
+	case refusal != nil || err != nil:
+		return event.Result{Refusal: refusal}, err
+	case r.Ended():
+		return refuse(&event.RunEnded{TerminalOffset: r.Terminal}), nil
+	}
+	if r, err = requestCancel(tx, r, c.WithinMs); err != nil {
+		return event.Result{}, err
+	}
+	return event.Result{Run: r.View()}, nil
+}
+
+// requestCancel cancels an open run and its descendants, and returns it.
+func requestCancel(tx *transaction, r *stored.Run, withinMs int64) (*stored.Run, error) {
+	return requestStop(tx, r, event.StopNone, withinMs)
+}
+
+// requestStop is requestCancel with a reason. The first request decides. A run that waits has no host to ask, so it ends at once.
+func requestStop(tx *transaction, r *stored.Run, why event.Stop, withinMs int64) (*stored.Run, error) {
+	if r.CancelRequested {
+		return r, nil
+	}
+	r = writableRun(tx, r)
+	r.CancelRequested, r.CancelWithinMs = true, withinMs
+	r.UpdatedAt = tx.now
+	if why != event.StopNone {
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Stop = why })
+	}
+	if r.Dispatch.Unheard() || r.Dispatch.OrZero().Await.Caller {
+		d := *r.Dispatch
+		d.Turn, d.NewestAsker = event.TurnSkipped, stored.StreamID{}
+		r.SetDispatch(d) // OpenRuns does not learn this before the end, so the run never joins its limit
+	} else {
+		leaseChanged(tx, r, false)
+	}
+	tx.announce(event.ChangeCancelRequested, r)
+	tx.touch(state.WatchedHolder(r.Holder))
+	if tx.level >= event.LevelClaims && r.Waits() {
+		if _, err := endByCluster(tx, r, event.StatusCancelled, event.MaxClosingAtOnce); err != nil {
+			return nil, err
+		}
+	}
+	if r.Dispatch.Deferred() && !r.Ended() { // it has too much to close, so the lessor ends it
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{} })
+		leaseChanged(tx, r, false)
+	}
+	return r, cancelChildren(tx, r, withinMs)
+}
+
+// enforceCancel ends a run whose holder did not follow a cancel. Events that were written after the verdict do not stop
+// it: a host that continues to write has not followed the cancel.
+func enforceCancel(tx *transaction, c *event.EnforceCancel) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	if refusal != nil || err != nil || r.Epoch != c.Epoch || r.Ended() || !r.CancelRequested {
+		return refuse(event.ErrStaleVerdict), err
+	}
+	return endByCluster(tx, r, event.StatusCancelled, c.MaxBytes)
+}
+
+// endByCluster writes the closing events and the terminal event. If they need more than maxBytes, it refuses the
+// verdict, because the verdict was made when less was open, and the size of one entry is limited.
+func endByCluster(tx *transaction, r *stored.Run, status event.Status, maxBytes uint64) (event.Result, error) {
+	if r.ClosingBytes(status, tx.level) > maxBytes {
+		return refuse(event.ErrStaleVerdict), nil
+	}
+	r = writableRun(tx, r)
+	first := r.Tail
+	walk := event.NewWalk(r.Progress(), event.Rules{})
+	closers, status := r.Closers(status, tx.level)
+	for _, e := range closers {
+		if reason := walk.Take(&e.Header); reason != "" {
+			return event.Result{}, errClosers(r, reason)
+		}
+		addEvent(tx, r, e.Raw)
+	}
+	walk.End = status
+	r.UpdatedAt = tx.now
+	if r.Lease == event.LeaseStateHeld {
+		r.Lease = event.LeaseStateLapsed
+	}
+	if err := advanceRun(tx, r, walk); err != nil {
+		return event.Result{}, err
+	}
+	runChanged(tx, r)
+	tx.touchRun(r)
+	tx.tellLessor(r, false) // it learns of every run that the cluster ends
+	if n := len(tx.leaseViews); n > 0 {
+		v := &tx.leaseViews[n-1]
+		v.EndedBy, v.Offer.Dispatch = status, r.Dispatch // the dispatch says whether it has timed out
+	}
+	return event.Result{Appended: event.Appended{FirstOffset: first, Tail: r.Tail}, Run: r.View()}, nil
+}
+
+// errClosers returns the error for closing events that a run does not accept. This is a fault in runlog.
+func errClosers(r *stored.Run, reason string) error {
+	return fmt.Errorf("run %s cannot be closed: %s", r.SID, reason)
+}

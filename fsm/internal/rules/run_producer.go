@@ -1,0 +1,110 @@
+package rules
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// How repeated appends of a producer are recognised, for runs and for plain streams.
+
+// producing is the result of checking a request's producer headers against a log. It is nil if the request has none.
+type producing struct {
+	ref    *event.Producer
+	known  *stored.Producer // nil if the log does not know the producer
+	forget event.ProducerID
+	full   bool
+}
+
+// checkProducer checks a request's producer headers against a log. It refuses an outdated producer epoch.
+func checkProducer(tx *transaction, l *stored.LogHead, ref *event.Producer) (*producing, event.Refusal, error) {
+	if ref == nil {
+		return nil, nil, nil
+	}
+	all, err := tx.state.ProducersOf(l)
+	if err != nil {
+		return nil, nil, err
+	}
+	p := &producing{ref: ref, known: all[ref.ID]}
+	switch {
+	case p.known == nil:
+		forget, ok := stored.Admit(all, tx.now)
+		p.forget, p.full = forget, !ok
+	case ref.Epoch < p.known.Epoch:
+		return nil, &event.ProducerFenced{ProducerEpoch: ref.Epoch, CurrentProducerEpoch: p.known.Epoch}, nil
+	}
+	return p, nil, nil
+}
+
+// repeated reports whether the log has already accepted the request's sequence number.
+func (p *producing) repeated() bool {
+	return p != nil && p.known != nil && p.ref.Epoch == p.known.Epoch && p.ref.Seq <= p.known.LastSeq
+}
+
+// duplicate returns the answer to a repeated batch: the same as for the first one.
+func (p *producing) duplicate(r *stored.Run, b *event.Batch) event.Result {
+	was, ok := p.known.Lookup(p.ref.Seq)
+	switch {
+	case !ok:
+		return event.Result{Appended: event.Appended{Tail: r.Tail, Duplicate: true, Forgotten: true, CancelRequested: r.CancelRequested}}
+	case was.Body != b.BodyHash:
+		return refuse(&event.ProducerConflict{Seq: p.ref.Seq})
+	}
+	return event.Result{Appended: event.Appended{FirstOffset: was.First, Tail: was.Tail, Duplicate: true, CancelRequested: r.CancelRequested}}
+}
+
+// gap refuses a sequence number that is not the producer's next one.
+func (p *producing) gap() event.Refusal {
+	if p == nil {
+		return nil
+	}
+	want := uint64(0)
+	if p.known != nil && p.known.Epoch == p.ref.Epoch {
+		want = p.known.LastSeq + 1
+	}
+	switch {
+	case p.ref.Seq != want:
+		return &event.ProducerGap{ExpectedSeq: want, ReceivedSeq: p.ref.Seq}
+	case p.full:
+		return &event.TooManyProducers{Limit: stored.MaxProducers}
+	}
+	return nil
+}
+
+// streamResult returns the answer of the Durable Streams protocol about a producer: its last accepted request.
+func (p *producing) streamResult() *event.StreamResult {
+	switch {
+	case p == nil:
+		return &event.StreamResult{}
+	case p.repeated():
+		return &event.StreamResult{Duplicate: true, ProducerEpoch: p.known.Epoch, ProducerSeq: p.known.LastSeq}
+	}
+	return &event.StreamResult{ProducerEpoch: p.ref.Epoch, ProducerSeq: p.ref.Seq}
+}
+
+// outOfTurn refuses a sequence number that is not the producer's next one. A new producer epoch must begin with 0.
+func (p *producing) outOfTurn() event.Refusal {
+	if p != nil && p.known != nil && p.ref.Epoch > p.known.Epoch && p.ref.Seq != 0 {
+		return &event.ProducerReset{ProducerEpoch: p.known.Epoch}
+	}
+	return p.gap()
+}
+
+// rememberProducer stores a producer's accepted append.
+func rememberProducer(tx *transaction, l *stored.LogHead, p *producing, done stored.Remembered) error {
+	all, err := tx.state.ProducersOf(l)
+	if err != nil {
+		return err
+	}
+	next := p.known.Next(p.ref, tx.now, done)
+	if p.known == nil {
+		l.Producers++
+		if p.forget != "" {
+			l.Producers--
+			delete(all, p.forget)
+			tx.changes.DropProducer(l.SID, p.forget)
+		}
+	}
+	all[next.ID] = next
+	tx.changes.SetProducer(l.SID, next)
+	return nil
+}

@@ -1,0 +1,266 @@
+package rules
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// The state of a thread changes only with its runs. It contains the list of runs and the status of the interrupts.
+
+// writableThread returns the active overlay's copy of a thread's head, which can be changed.
+func writableThread(tx *transaction, id event.ThreadID) (*stored.ThreadChange, error) {
+	o := tx.changes
+	if t := o.Threads[id]; t != nil {
+		return t, nil
+	}
+	head, err := tx.state.FindThread(id)
+	if err != nil {
+		return nil, err
+	}
+	t := &stored.ThreadChange{ThreadHead: head, WasMetadata: head.Metadata}
+	if head.Live > 0 {
+		t.Was = head.Activity
+	}
+	o.Grow(4*len(id) + len(head.Metadata) + 256)
+	o.Keys += 3
+	o.Threads[id] = t
+	return t, nil
+}
+
+// joinThread gives a new run its place in its thread.
+func joinThread(tx *transaction, r *stored.Run) error {
+	t, err := writableThread(tx, r.Thread)
+	if err != nil {
+		return err
+	}
+	if t.Next == 0 {
+		tx.changes.AddThreadName(r.Thread)
+	}
+	r.Ordinal = t.Next
+	t.ID = r.Thread
+	t.Next++
+	t.Live++
+	t.Activity = tx.now
+	tx.changes.SetPlace(r, stored.Placed{SID: r.SID})
+	return nil
+}
+
+// leaveThread removes a deleted run from its thread. Its place is not used again.
+func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
+	t, err := writableThread(tx, r.Thread)
+	if err != nil {
+		return err
+	}
+	if t.Live--; t.Live == 0 {
+		t.ID, t.Metadata = "", ""
+	}
+	left := stored.Placed{}
+	if purged {
+		left = stored.Placed{Purged: true, Tail: r.Tail}
+	}
+	tx.changes.SetPlace(r, left)
+	return forgetInterrupts(tx, t, r)
+}
+
+// checkAnswers refuses events that answer an interrupt which is not pending: no run of the thread asked it, or it was
+// already answered, or it is answered twice. It also checks the interrupt's terms. A retry repeats an answer that came in time.
+func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (event.Refusal, error) {
+	thread := r.Thread
+	var all map[stored.Fingerprint]*stored.Interrupt
+	seen := make(map[string]bool)
+	for n := range events {
+		d := events[n].Header.Dialogue
+		if d == nil || len(d.Answers) == 0 {
+			continue
+		}
+		if all == nil {
+			t, err := tx.state.FindThread(thread)
+			if err != nil {
+				return nil, err
+			}
+			if all, err = tx.state.InterruptsOf(&t, thread); err != nil {
+				return nil, err
+			}
+		}
+		for _, answer := range d.Answers {
+			i := all[stored.FingerprintOf(answer.InterruptID)]
+			if i == nil {
+				return &event.InterruptNotPending{InterruptID: answer.InterruptID}, nil
+			}
+			again, err := repeatsAnswer(tx, r, i)
+			if err != nil {
+				return nil, err
+			}
+			switch late, err := comesLate(tx, r, i, answer); {
+			case err != nil:
+				return nil, err
+			case i.Status != event.InterruptPending && !again:
+				return &event.InterruptNotPending{InterruptID: i.ID, Status: i.Status, ByRunID: i.Answerer}, nil
+			case i.Terms.NeedsWrite && sender != nil && !sender.Writes && (!answer.Cancelled || event.AnswerHasPayload(events[n].Raw, i.ID)):
+				return &event.AnswerForbidden{InterruptID: i.ID, Needs: event.Grant{May: []event.Verb{event.MayWrite}, Thread: thread}}, nil
+			case late:
+				return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptExpired}, nil
+			case seen[i.ID]:
+				return &event.InvalidEvent{Index: n, Reason: "input.resume answers one interrupt twice"}, nil
+			}
+			seen[i.ID] = true
+		}
+	}
+	return nil, nil
+}
+
+// comesLate reports whether a question has expired before an answer. A user may still dismiss it, unless its expiry has failed a
+// call: the child must not go on then.
+func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, answer event.Answer) (bool, error) {
+	if !i.Terms.Expired(tx.clock().TimeOfDay()) || r.RetryOf() != "" {
+		return false, nil
+	}
+	if !answer.Cancelled {
+		return true, nil
+	}
+	asker, err := tx.state.RunOf(i.AskedBy)
+	return err == nil && asker.Unanswered(), err
+}
+
+// repeatsAnswer reports whether a retry may repeat its answer to a question that has not opened again. The answer of a
+// run that it continues has stayed, a timeout has closed the question, or the retry [takesBack] its turn.
+func repeatsAnswer(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
+	if tx.level < event.LevelEndings || r.RetryOf() == "" {
+		return false, nil
+	}
+	switch {
+	case i.Answerer == "":
+		asker, err := tx.state.RunOf(i.AskedBy)
+		return err == nil && asker.Unanswered(), err
+	case i.Answered == (stored.StreamID{}):
+		return takesBack(tx, r, i)
+	}
+	by, gone, err := existingRun(tx, i.Answerer)
+	return gone == nil && err == nil && (by.ID == r.First() || by.First() == r.First()), err
+}
+
+// noteDialogue records the questions and answers in events. The events begin at offset first of the run, and
+// checkAnswers has accepted them.
+func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []event.Event) error {
+	for n := range events {
+		d := events[n].Header.Dialogue
+		if d == nil {
+			continue
+		}
+		t, err := writableThread(tx, r.Thread)
+		if err != nil {
+			return err
+		}
+		all, err := tx.state.InterruptsOf(&t.ThreadHead, r.Thread)
+		if err != nil {
+			return err
+		}
+		at := first + event.Offset(n)
+		for _, answer := range d.Answers {
+			i := *all[stored.FingerprintOf(answer.InterruptID)]
+			if r.Answers++; i.Answered != (stored.StreamID{}) { // a retry repeats an answer that has stayed
+				continue
+			}
+			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
+			if answer.Cancelled {
+				i.Status = event.InterruptCancelled
+			}
+			setInterrupt(tx, t, r.Thread, all, i)
+			if err := continueCall(tx, r, i.AskedBy); err != nil {
+				return err
+			}
+		}
+		var terms map[string]event.Terms
+		if len(d.Asked) > 0 && tx.level >= event.LevelRetries {
+			terms = event.AskedTerms(events[n].Raw)
+		}
+		for index, id := range d.Asked {
+			i := stored.Interrupt{ID: id, Terms: terms[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
+			setInterrupt(tx, t, r.Thread, all, i)
+		}
+	}
+	return nil
+}
+
+// giveBackAnswers makes the interrupts that a run answered pending again, because the run did not succeed.
+// After a cleanup they stay answered, because another answer would build on things that are gone.
+func giveBackAnswers(tx *transaction, r *stored.Run) error {
+	if !state.GivesBackAnswers(r) {
+		return nil
+	}
+	t, err := writableThread(tx, r.Thread)
+	if err != nil {
+		return err
+	}
+	all, err := tx.state.InterruptsOf(&t.ThreadHead, r.Thread)
+	if err != nil {
+		return err
+	}
+	answered := make(map[stored.Fingerprint]*stored.Interrupt)
+	for id, i := range all {
+		if i.Answered == r.SID {
+			answered[id] = i
+		}
+	}
+	for _, id := range stored.SortedKeys(answered) {
+		i := *answered[id]
+		if i.Stays = r.Dispatch.OrZero().Cleanups > 0; !i.Stays {
+			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptPending, "", stored.StreamID{}, 0
+		}
+		setInterrupt(tx, t, r.Thread, all, i)
+	}
+	return nil
+}
+
+// askedBy lists a thread's interrupts by the run that asked. It can still contain an id that another run has asked
+// again later.
+type askedBy map[stored.StreamID][]stored.Fingerprint
+
+// forgetInterrupts removes the questions of a deleted run. Questions that it answered stay answered. An entry can
+// delete many runs of a thread, so the interrupts are searched only once.
+func forgetInterrupts(tx *transaction, t *stored.ThreadChange, r *stored.Run) error {
+	if t.Interrupts == 0 || r.Status != event.StatusWaiting {
+		return nil
+	}
+	all, err := tx.state.InterruptsOf(&t.ThreadHead, r.Thread)
+	if err != nil {
+		return err
+	}
+	asked := tx.asked[r.Thread]
+	if asked == nil {
+		asked = make(askedBy)
+		for id, i := range all {
+			asked[i.AskedBy] = append(asked[i.AskedBy], id)
+		}
+		if tx.asked == nil {
+			tx.asked = make(map[event.ThreadID]askedBy)
+		}
+		tx.asked[r.Thread] = asked
+	}
+	for _, id := range asked[r.SID] {
+		if i := all[id]; i == nil || i.AskedBy != r.SID {
+			continue
+		}
+		delete(all, id)
+		t.Interrupts--
+		t.InterruptXor.Xor(id)
+		tx.changes.SetInterrupt(stored.InterruptKey{Thread: stored.FingerprintOf(r.Thread), ID: id}, nil)
+	}
+	return nil
+}
+
+func setInterrupt(tx *transaction, t *stored.ThreadChange, thread event.ThreadID, all map[stored.Fingerprint]*stored.Interrupt, i stored.Interrupt) {
+	id := stored.FingerprintOf(i.ID)
+	if all[id] == nil {
+		t.Interrupts++
+		t.InterruptXor.Xor(id)
+	}
+	all[id] = &i
+	if asked := tx.asked[thread]; asked != nil {
+		asked[i.AskedBy] = append(asked[i.AskedBy], id)
+	}
+	tx.changes.SetInterrupt(stored.InterruptKey{Thread: stored.FingerprintOf(thread), ID: id}, &i)
+	tx.effects.Write(i.Encode())
+	callChanged(tx, thread)
+}

@@ -1,0 +1,111 @@
+package rules
+
+import (
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A fork reads the messages before its first own offset from its source's log. Nothing is copied. The state counts the
+// forks of each log (keySource). A deleted log keeps its messages until its last fork is deleted.
+
+// branchOff makes s a fork. It determines the offset at which s leaves its source.
+func branchOff(tx *transaction, s *stored.Stream, c *event.Fork) (event.Refusal, error) {
+	b := &stored.Branch{Source: c.Source, OfRun: c.OfRun, Requested: c.Requested, Sub: c.Sub}
+	var tail event.Offset
+	if c.OfRun {
+		r, err := tx.state.FindRun(event.RunID(c.Source))
+		switch {
+		case errors.Is(err, event.ErrRunNotFound):
+			return &event.ForkSource{}, nil
+		case errors.Is(err, event.ErrRunDeleted):
+			return &event.ForkSource{Gone: true}, nil
+		case err != nil:
+			return nil, err
+		}
+		b.SID, tail = r.SID, r.Tail
+		inherit(s, &stored.Stream{ContentType: event.JSONContentType})
+		if s.ContentType != event.JSONContentType {
+			return &event.ContentTypeConflict{ContentType: event.JSONContentType}, nil
+		}
+	} else {
+		from, err := findStream(tx, c.Source)
+		switch {
+		case errors.Is(err, event.ErrStreamNotFound):
+			return &event.ForkSource{}, nil
+		case errors.Is(err, event.ErrStreamGone):
+			return &event.ForkSource{Gone: true}, nil
+		case err != nil:
+			return nil, err
+		}
+		b.SID, tail = from.SID, from.Tail
+		inherit(s, from)
+		if s.ContentType != from.ContentType {
+			return &event.ContentTypeConflict{ContentType: from.ContentType}, nil
+		}
+	}
+	if c.Generation != "" && c.Generation != event.Generation(b.SID.String()) {
+		return &event.StaleVerdict{}, nil
+	}
+	b.At = tail
+	if c.At != nil {
+		b.At = *c.At
+	}
+	if b.At > tail {
+		return &event.ForkOffset{Tail: tail}, nil
+	}
+	if b.Requested == nil {
+		at := b.At
+		b.Requested = &at
+	}
+	s.Fork, s.Tail = b, b.At
+	return nil, nil
+}
+
+// inherit copies the settings from the source that the fork's creation did not name.
+func inherit(s, from *stored.Stream) {
+	if s.ContentType == "" {
+		s.ContentType = from.ContentType
+	}
+	if s.TtlSeconds == nil && s.ExpiresAt == nil {
+		s.TtlSeconds, s.ExpiresAt = from.TtlSeconds, from.ExpiresAt
+	}
+}
+
+// countForks stores how many forks read a log.
+func countForks(tx *transaction, sid stored.StreamID, n uint64) {
+	if n == 0 {
+		delete(tx.state.Sources, sid)
+	} else {
+		tx.state.Sources[sid] = n
+	}
+	tx.changes.SetSource(sid, n)
+	tx.effects.Write(sid[:])
+	tx.effect(n)
+}
+
+// addFork adds a new fork to the count of its source.
+func addFork(tx *transaction, b *stored.Branch) { countForks(tx, b.SID, tx.state.Sources[b.SID]+1) }
+
+// removeFork subtracts a fork from the count of its source. If the source must now be deleted, removeFork returns it.
+func removeFork(tx *transaction, b *stored.Branch) (*stored.Stream, error) {
+	n := tx.state.Sources[b.SID] - 1
+	countForks(tx, b.SID, n)
+	if n > 0 {
+		return nil, nil
+	}
+	if b.OfRun {
+		name, err := tx.state.FindName(event.RunID(b.Source))
+		if err == nil && name.Deleted {
+			tx.changes.Sweep(b.SID)
+			err = eraseForkedRun(tx, b.SID)
+		}
+		return nil, err
+	}
+	from, err := tx.state.StreamOf(b.SID)
+	if err != nil || !from.Gone {
+		return nil, err
+	}
+	return from, nil
+}

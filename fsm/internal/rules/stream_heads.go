@@ -1,0 +1,79 @@
+package rules
+
+import (
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// How commands find, create, change and delete plain streams.
+
+// findStream returns the stream with that name, as commands see it. If the stream's time is over, it counts as deleted,
+// even if its end was not applied yet.
+func findStream(tx *transaction, name event.StreamName) (*stored.Stream, error) {
+	s, err := tx.state.FindStream(name)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.Gone:
+		return nil, event.ErrStreamGone
+	case s.Overdue(tx.clocks()):
+		return nil, event.ErrStreamNotFound
+	}
+	return s, nil
+}
+
+// refuseStream converts a refusal of [findStream] to a result. Other errors mean damage.
+func refuseStream(err error) (event.Result, error) {
+	if errors.Is(err, event.ErrStreamNotFound) || errors.Is(err, event.ErrStreamGone) {
+		return refuse(err), nil
+	}
+	return event.Result{}, err
+}
+
+// streamResult returns the result with the stream's current state.
+func streamResult(tx *transaction, s *stored.Stream) event.Result {
+	return event.Result{Stream: &event.StreamResult{Stream: s.View(tx.clocks())}}
+}
+
+// addStream adds a new stream to the state.
+func addStream(tx *transaction, s *stored.Stream) {
+	o := tx.changes
+	o.SetStreamName(s.Name, stored.NameEntry{SID: s.SID})
+	o.SetStream(s)
+	o.Mark(s.SID, stored.ChangeCreated, 40)
+	tx.state.StreamNames.Add(stored.FingerprintOf(s.Name))
+	if s.Expires() {
+		tx.state.Expiries.Add(s)
+	}
+}
+
+// writableStream returns the active overlay's copy of the stream, which can be changed.
+func writableStream(tx *transaction, s *stored.Stream) *stored.Stream {
+	if tx.changes.Streams[s.SID] == s {
+		return s
+	}
+	own := *s
+	tx.changes.SetStream(&own)
+	return &own
+}
+
+// streamChanged adds the stream to the state hash and wakes its readers.
+func streamChanged(tx *transaction, s *stored.Stream) {
+	tx.effects.Write(s.Encode())
+	tx.touch(state.WatchedStream(s.Name))
+}
+
+// dropStream removes a stream from the state. The flusher removes its keys later.
+func dropStream(tx *transaction, s *stored.Stream) {
+	o := tx.changes
+	o.SetStreamName(s.Name, stored.NameEntry{SID: s.SID, Deleted: true})
+	o.DropStream(s)
+	tx.state.StreamNames.Remove(stored.FingerprintOf(s.Name))
+	tx.state.Cache.ForgetStream(s)
+	noteErasure(tx)
+	tx.effects.WriteString("dropped")
+	tx.effects.Write(s.SID[:])
+}

@@ -1,0 +1,239 @@
+package rules
+
+import (
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+const defaultContentType = "application/octet-stream"
+
+// createStream creates a stream or finds the existing one.
+func createStream(tx *transaction, position int, c *event.CreateStream) (event.Result, error) {
+	s, err := tx.state.FindStream(c.Name)
+	if err == nil && s.Overdue(tx.clocks()) {
+		if err = endStream(tx, s); err == nil {
+			s, err = tx.state.FindStream(c.Name)
+		}
+	}
+	switch {
+	case errors.Is(err, event.ErrStreamNotFound):
+		return createNewStream(tx, position, c)
+	case err != nil:
+		return event.Result{}, err
+	case s.Gone:
+		return refuse(event.ErrStreamGone), nil
+	}
+	r := streamResult(tx, s)
+	if c.Key != (event.IdempotencyKey{}) && c.Key == s.CreateKey {
+		r.Created = true
+		return r, nil
+	}
+	if what := differs(s, c); what != "" {
+		return refuse(&event.StreamExists{What: what}), nil
+	}
+	return r, nil
+}
+
+// differs names the first difference between a creation and the existing stream. It returns "" if there is none.
+func differs(s *stored.Stream, c *event.CreateStream) string {
+	want := c.ContentType
+	if want == "" {
+		want = defaultContentType
+		if s.Fork != nil && c.Fork != nil {
+			want = s.ContentType
+		}
+	}
+	switch {
+	case want != s.ContentType:
+		return "content type"
+	case c.Closed != s.Closed:
+		return "closed state"
+	case !sameFork(s.Fork, c.Fork):
+		return "fork"
+	}
+	inherits := c.Fork != nil && c.TTLSeconds == nil && c.ExpiresAt == nil
+	switch {
+	case inherits:
+		return ""
+	case !equal(c.TTLSeconds, s.TtlSeconds):
+		return "TTL"
+	case !equal(c.ExpiresAt, s.ExpiresAt):
+		return "expiry"
+	}
+	return ""
+}
+
+func sameFork(b *stored.Branch, f *event.Fork) bool {
+	if b == nil || f == nil {
+		return b == nil && f == nil
+	}
+	// If a repeated request names no offset, it accepts the offset of the first one.
+	return b.Source == f.Source && b.OfRun == f.OfRun && b.Sub == f.Sub && (f.Requested == nil || equal(f.Requested, b.Requested))
+}
+
+func equal[T comparable](a, b *T) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return *a == *b
+}
+
+// createNewStream creates a stream with an unused name.
+func createNewStream(tx *transaction, position int, c *event.CreateStream) (event.Result, error) {
+	s := &stored.Stream{
+		LogHead: stored.LogHead{SID: stored.NewStreamID(tx.index, position)}, Name: c.Name, ContentType: c.ContentType, Closed: c.Closed,
+		TtlSeconds: c.TTLSeconds, ExpiresAt: c.ExpiresAt, Touched: tx.clocks().Uptime, CreateKey: c.Key,
+	}
+	if c.Fork != nil {
+		if refusal, err := branchOff(tx, s, c.Fork); refusal != nil || err != nil {
+			return event.Result{Refusal: refusal}, err
+		}
+	}
+	if s.ContentType == "" {
+		s.ContentType = defaultContentType
+	}
+	addStream(tx, s)
+	if s.Fork != nil {
+		addFork(tx, s.Fork)
+	}
+	for _, m := range c.Messages {
+		tx.changes.AddRecord(&s.LogHead, 0, tx.now, m)
+	}
+	streamChanged(tx, s)
+	if err := noticeAppend(tx, s, 0); err != nil {
+		return event.Result{}, err
+	}
+	r := streamResult(tx, s)
+	r.Created = true
+	return r, nil
+}
+
+// deleteStream deletes a stream because a client requested it.
+func deleteStream(tx *transaction, c *event.DeleteStream) (event.Result, error) {
+	s, err := findStream(tx, c.Name)
+	if err != nil {
+		return refuseStream(err)
+	}
+	return event.Result{}, endStream(tx, s)
+}
+
+// touchStream restarts a stream's TTL, because the stream was read.
+func touchStream(tx *transaction, c *event.TouchStream) (event.Result, error) {
+	s, err := findStream(tx, c.Name)
+	if err != nil {
+		return refuseStream(err)
+	}
+	if s.Generation() == c.Generation && s.TtlSeconds != nil {
+		s = writableStream(tx, s)
+		s.Touched = tx.clocks().Uptime
+		tx.effect(uint64(s.Touched))
+	}
+	return streamResult(tx, s), nil
+}
+
+// expireStream deletes a stream whose time is over. It checks this itself. The leader's verdict only names the stream.
+func expireStream(tx *transaction, c *event.ExpireStream) (event.Result, error) {
+	s, err := tx.state.FindStream(c.Name)
+	switch {
+	case errors.Is(err, event.ErrStreamNotFound):
+		return refuse(event.ErrStaleVerdict), nil
+	case err != nil:
+		return event.Result{}, err
+	case s.Generation() != c.Generation || !s.Overdue(tx.clocks()):
+		return refuse(event.ErrStaleVerdict), nil
+	}
+	return event.Result{}, endStream(tx, s)
+}
+
+// endStream deletes a stream. If forks still read its messages, the messages stay, but nobody can read or write the
+// stream, and its name stays used. If the stream is itself a fork, its source may have lost its last fork. Then the
+// source is handled in the same way.
+func endStream(tx *transaction, s *stored.Stream) error {
+	for {
+		tx.touch(state.WatchedStream(s.Name))
+		noticeEnd(tx, s.Name)
+		if tx.state.Sources[s.SID] > 0 {
+			s = writableStream(tx, s)
+			s.Gone = true
+			tx.effects.Write(s.Encode())
+			return nil
+		}
+		dropStream(tx, s)
+		if s.Fork == nil {
+			return nil
+		}
+		next, err := removeFork(tx, s.Fork)
+		if next == nil || err != nil {
+			return err
+		}
+		s = next
+	}
+}
+
+// appendStream decides about one append or close. The checks have a fixed order: unknown stream, deleted stream,
+// outdated producer, duplicate, closed, content type, the producer's sequence, Stream-Seq. It changes nothing before
+// all checks have passed.
+func appendStream(tx *transaction, c *event.AppendStream) (event.Result, error) {
+	s, err := findStream(tx, c.Name)
+	if err != nil {
+		return refuseStream(err)
+	}
+	p, refusal, err := checkProducer(tx, &s.LogHead, c.Producer)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	if p.repeated() {
+		return answerAppend(tx, s, p), nil
+	}
+	if s.Closed {
+		if c.Close && len(c.Messages) == 0 && c.Producer == nil {
+			return streamResult(tx, s), nil
+		}
+		return refuse(&event.StreamClosed{Tail: s.Tail}), nil
+	}
+	if len(c.Messages) > 0 && c.ContentType != s.ContentType {
+		return refuse(&event.ContentTypeConflict{ContentType: s.ContentType}), nil
+	}
+	if refusal := p.outOfTurn(); refusal != nil {
+		return event.Result{Refusal: refusal}, nil
+	}
+	if c.Seq != "" && s.LastSeq != "" && c.Seq <= s.LastSeq {
+		return refuse(&event.StreamSeqConflict{LastSeq: s.LastSeq}), nil
+	}
+	return writeStream(tx, writableStream(tx, s), c, p)
+}
+
+// writeStream applies an accepted append or close. s must be the active overlay's copy.
+func writeStream(tx *transaction, s *stored.Stream, c *event.AppendStream, p *producing) (event.Result, error) {
+	first := s.Tail
+	for _, m := range c.Messages {
+		tx.changes.AddRecord(&s.LogHead, 0, tx.now, m)
+	}
+	s.Closed = c.Close
+	if c.Seq != "" {
+		s.LastSeq = c.Seq
+	}
+	s.Touched = tx.clocks().Uptime
+	if p != nil {
+		if err := rememberProducer(tx, &s.LogHead, p, stored.Remembered{First: first, Tail: s.Tail}); err != nil {
+			return event.Result{}, err
+		}
+	}
+	streamChanged(tx, s)
+	if s.Tail > first {
+		if err := noticeAppend(tx, s, first); err != nil {
+			return event.Result{}, err
+		}
+	}
+	return answerAppend(tx, s, p), nil
+}
+
+// answerAppend returns the stream's current state and what was accepted from the producer.
+func answerAppend(tx *transaction, s *stored.Stream, p *producing) event.Result {
+	r := event.Result{Stream: p.streamResult()}
+	r.Stream.Stream = s.View(tx.clocks())
+	return r
+}

@@ -1,0 +1,237 @@
+package rules
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// openRunStream creates a run or finds the existing one. If the request names a holder, it also acquires the lease.
+func openRunStream(tx *transaction, position int, c *event.OpenRunStream) (event.Result, error) {
+	r, err := findRun(tx, c.Run)
+	switch {
+	case errors.Is(err, event.ErrRunNotFound):
+		return openNewRunStream(tx, position, c)
+	case errors.Is(err, event.ErrRunDeleted):
+		return refuse(err), nil
+	case err != nil:
+		return event.Result{}, err
+	case c.Key != event.IdempotencyKey{} && c.Key == r.CreateKey:
+		result := repeated(r, r.CreateEpoch)
+		result.Created = result.Refusal == nil
+		return result, nil
+	}
+	_, again := r.AcquiredBy(c.Key)
+	switch {
+	case c.Epoch != nil && *c.Epoch != r.Epoch && !again:
+		return refuse(&event.Fenced{Epoch: *c.Epoch, CurrentEpoch: r.Epoch}), nil
+	case c.Thread != "" && c.Thread != r.Thread:
+		return refuse(&event.StreamExists{What: "thread"}), nil
+	case c.Closed != r.Ended():
+		return refuse(&event.StreamExists{What: "closed state"}), nil
+	case c.Holder == "" || r.Ended():
+		return event.Result{Run: r.View()}, nil
+	}
+	result, err := grantLease(tx, r, &event.AcquireLease{Holder: c.Holder, LeaseMs: c.LeaseMs, Key: c.Key})
+	own := tx.changes.Runs[r.SID]
+	if again || result.Refusal != nil || err != nil || own == nil {
+		return result, err
+	}
+	own.Opened(c)
+	runChanged(tx, own)
+	tx.noteLease(own, true)
+	result.Run = own.View()
+	return result, nil
+}
+
+// openNewRunStream creates a run whose id was never used.
+func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (event.Result, error) {
+	if c.Epoch != nil && *c.Epoch > 0 {
+		return refuse(&event.Fenced{Epoch: *c.Epoch}), nil
+	}
+	thread, parent := event.ThreadID(c.Run), event.RunID("")
+	if events := c.Messages.Events; len(events) > 0 && events[0].Header.Type == event.TypeRunStarted {
+		h := &events[0].Header
+		if event.CheckID("threadId", string(h.ThreadID)) == nil {
+			thread = h.ThreadID
+		}
+		if event.CheckID("parentRunId", string(h.ParentRunID)) == nil {
+			parent = h.ParentRunID
+		}
+	}
+	if c.Thread != "" {
+		thread = c.Thread
+	}
+	r := newRun(tx, position, c.Run, thread, parent, false)
+	r.SetOrigin(c.Sender, nil)
+	walk, refusal, err := checkMessages(tx, r, &c.Messages)
+	switch {
+	case refusal != nil || err != nil:
+		return event.Result{Refusal: refusal}, err
+	case c.Closed && (walk == nil || !walk.Ended()):
+		return refuse(&event.InvalidEvent{Reason: "a run is closed by its terminal event, which is not there"}), nil
+	}
+	if refusal, err := checkAnswers(tx, r, c.Messages.Events, c.Sender); refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	if events := c.Messages.Events; len(events) > 0 {
+		if refusal, err := checkCreator(tx, &event.CreateRun{Thread: thread, Started: &events[0], Sender: c.Sender}, nil); refusal != nil || err != nil {
+			return event.Result{Refusal: refusal}, err
+		}
+	}
+	if err := planRun(tx, r, &event.CreateRun{Holder: c.Holder}, c.Messages.Events); err != nil {
+		return event.Result{}, err
+	}
+	if err := addRun(tx, r); err != nil {
+		return event.Result{}, err
+	}
+	r.CreateKey = c.Key
+	r.Opened(c)
+	if c.Holder != "" {
+		r.CreateEpoch = r.Epoch + 1
+		holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
+	}
+	if walk != nil {
+		addMessages(tx, r, &c.Messages)
+		if err := concludeEvents(tx, r, 0, c.Messages.Events, walk); err != nil {
+			return event.Result{}, err
+		}
+	}
+	leaseChanged(tx, r, true)
+	return event.Result{Created: true, Run: r.View()}, nil
+}
+
+// appendRunStream decides about one append or close. The checks have a fixed order: unknown run, epoch, holder,
+// outdated producer, duplicate, ended, waiting, the producer's sequence, Stream-Seq, framing, grammar, inbox. It changes
+// nothing before all checks have passed.
+func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	if refusal == nil && err == nil {
+		refusal = mayWrite(r, c)
+	}
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	p, refusal, err := checkProducer(tx, &r.LogHead, c.Producer)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	if p.repeated() {
+		return event.Result{Run: r.View(), Stream: p.streamResult()}, nil
+	}
+	if r.Ended() {
+		if c.Close && len(c.Messages.Events) == 0 {
+			return event.Result{Run: r.View(), Stream: p.streamResult()}, nil
+		}
+		return refuse(&event.StreamClosed{Tail: r.Tail}), nil
+	}
+	if refusal := checkWaiting(r); refusal != nil {
+		return refuse(refusal), nil
+	}
+	if refusal := p.outOfTurn(); refusal != nil {
+		return event.Result{Refusal: refusal}, nil
+	}
+	if last := r.Framing.StreamSeq; c.Seq != "" && last != "" && c.Seq <= last {
+		return refuse(&event.StreamSeqConflict{LastSeq: last}), nil
+	}
+	walk, refusal, err := checkMessages(tx, r, &c.Messages)
+	if refusal == nil && err == nil {
+		refusal, err = checkAnswers(tx, r, c.Messages.Events, nil)
+	}
+	if refusal == nil && err == nil {
+		refusal, err = checkLateEnd(tx, r, walk)
+	}
+	if refusal == nil && err == nil {
+		refusal, err = takeInbox(tx, r, c.Messages.Events)
+	}
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	return writeMessages(tx, writableRun(tx, r), c, p, walk)
+}
+
+// mayWrite refuses a request that does not come from the run's writer. The right epoch is enough. Without an epoch, the
+// holder's name must match, which is possible only until the lease is released. If the run was never leased, everybody
+// can write.
+func mayWrite(r *stored.Run, c *event.AppendRunStream) event.Refusal {
+	switch {
+	case c.Epoch != nil && *c.Epoch != r.Epoch:
+		return &event.Fenced{Epoch: *c.Epoch, CurrentEpoch: r.Epoch}
+	case c.Epoch != nil || r.Lease == "" || r.Ended():
+		return nil
+	case r.Lease == event.LeaseStateReleased:
+		return &event.EpochRequired{CurrentEpoch: r.Epoch}
+	case c.Holder != r.Holder:
+		return &event.LeaseHeld{Holder: r.Holder}
+	}
+	return nil
+}
+
+// checkMessages checks messages against the run's framing and its grammar. Without messages it returns nil.
+func checkMessages(tx *transaction, r *stored.Run, m *event.RunMessages) (*event.Walk, event.Refusal, error) {
+	if len(m.Events) == 0 {
+		return nil, nil, nil
+	}
+	if m.Framed() {
+		if r.Tail > 0 && !r.Framing.Records {
+			return nil, &event.InvalidEvent{Reason: "this run holds bare events, not records"}, nil
+		}
+		last := r.Framing.Seq
+		for i, seq := range m.Seqs {
+			if seq <= last && (r.Tail > 0 || i > 0) {
+				return nil, &event.InvalidEvent{Index: i, Reason: fmt.Sprintf("record %d does not follow record %d", seq, last)}, nil
+			}
+			last = seq
+		}
+	}
+	return walkEvents(tx, r, m.Events)
+}
+
+// addMessages writes messages that have passed all checks.
+func addMessages(tx *transaction, r *stored.Run, m *event.RunMessages) {
+	for i := range m.Events {
+		if !m.Framed() {
+			addBareEvent(tx, r, m.Events[i].Raw)
+			continue
+		}
+		r.Framing.Records, r.Framing.Seq = true, m.Seqs[i]
+		tx.changes.AddRecord(&r.LogHead, r.Epoch, tx.now, m.Events[i].Raw)
+	}
+}
+
+// writeMessages applies an accepted append or close. r must be the active overlay's copy.
+func writeMessages(tx *transaction, r *stored.Run, c *event.AppendRunStream, p *producing, walk *event.Walk) (event.Result, error) {
+	first := r.Tail
+	addMessages(tx, r, &c.Messages)
+	r.UpdatedAt = tx.now
+	if walk != nil {
+		if err := concludeEvents(tx, r, first, c.Messages.Events, walk); err != nil {
+			return event.Result{}, err
+		}
+	}
+	if p != nil {
+		if err := rememberProducer(tx, &r.LogHead, p, stored.Remembered{First: first, Tail: r.Tail}); err != nil {
+			return event.Result{}, err
+		}
+	}
+	if c.Seq != "" {
+		r.Framing.StreamSeq = c.Seq
+	}
+	if c.Close && !r.Ended() && r.Lease.Placed() {
+		if err := releaseRun(tx, r, nil); err != nil {
+			return event.Result{}, err
+		}
+	} else {
+		reviveRun(tx, r)
+	}
+	if c.LeaseMs > 0 && r.Lease == event.LeaseStateHeld {
+		r.LeaseMs = c.LeaseMs
+	}
+	leaseChanged(tx, r, r.Lease == event.LeaseStateHeld)
+	return event.Result{
+		Appended: event.Appended{FirstOffset: first, Tail: r.Tail, CancelRequested: r.CancelRequested},
+		Run:      r.View(), Stream: p.streamResult(),
+	}, nil
+}

@@ -1,0 +1,298 @@
+package rules
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// subscribe creates a subscription or finds the existing one. owner is the key that creates it, or empty.
+func subscribe(tx *transaction, position int, c *event.Subscribe, owner event.KeyID) (event.Result, error) {
+	if owner != "" && tx.state.AccessKeys.Find(owner) == nil {
+		return refuse(event.ErrKeyNotFound), nil // revoked while the request was on its way
+	}
+	if s := tx.state.Subs.Find(c.ID); s != nil {
+		repeated := c.Key != (event.IdempotencyKey{}) && c.Key == s.CreateKey
+		if !repeated && !s.Config.Equal(&c.Config) {
+			return refuse(event.ErrSubscriptionExists), nil
+		}
+		return event.Result{Created: repeated, Subscription: s.View()}, nil
+	}
+	if countSubscriptions(tx, c) >= event.MaxSubscriptions {
+		return refuse(&event.TooManySubscriptions{What: "subscriptions", Limit: event.MaxSubscriptions}), nil
+	}
+	if n := len(event.AppendSubscriptionConfig(nil, &c.Config)); n > event.MaxSubscriptionBytes {
+		return refuse(&event.TooLarge{What: "bytes of a subscription", Limit: event.MaxSubscriptionBytes}), nil
+	}
+	if tx.state.Subs.Keys == nil {
+		keys := c.Keys
+		tx.state.Subs.Keys = &keys
+		tx.changes.SetPair([]byte{stored.KeySubscription}, append(keys.Seed[:], keys.Token[:]...))
+	}
+	s := &stored.Subscription{
+		SID: stored.NewStreamID(tx.index, position), ID: c.ID, Base: c.Base, CreatedAt: tx.now, CreateKey: c.Key,
+		Links: make(map[event.StreamName]*stored.Link), Owner: owner,
+	}
+	s.SetConfig(c.Config)
+	tx.state.Subs.Insert(s)
+	for _, name := range c.Config.Streams {
+		if err := linkNow(tx, s, name); err != nil {
+			return event.Result{}, err
+		}
+	}
+	subscriptionChanged(tx, s)
+	return event.Result{Created: true, Subscription: s.View()}, nil
+}
+
+// countSubscriptions returns how many subscriptions count in the same limit as a new one.
+func countSubscriptions(tx *transaction, c *event.Subscribe) (n int) {
+	tenant := c.Config.Tenant(c.ID)
+	for _, s := range tx.state.Subs.List {
+		if tx.level < event.LevelEndings || s.Config.Tenant(s.ID) == tenant {
+			n++
+		}
+	}
+	return n
+}
+
+// unsubscribe deletes a subscription. It is no error if the subscription does not exist.
+func unsubscribe(tx *transaction, id event.SubscriptionID) event.Result {
+	s := tx.state.Subs.Find(id)
+	if s == nil {
+		return event.Result{}
+	}
+	tx.state.Subs.Remove(id) // its links have its stream id in their keys, which is never used again: nothing reads them
+	tx.changes.SetPair(stored.SubscriptionKey(id), stored.Forgotten)
+	tx.effects.WriteString("unsubscribed")
+	tx.effects.Write(s.SID[:])
+	tx.touch(state.WatchedSubscriptions)
+	return event.Result{}
+}
+
+// linkNow subscribes to a stream from its current tail.
+func linkNow(tx *transaction, s *stored.Subscription, name event.StreamName) error {
+	if l := s.Links[name]; l != nil {
+		l.Explicit = true
+		linkChanged(tx, s, name, l)
+		return nil
+	}
+	l := &stored.Link{Explicit: true}
+	switch from, err := tx.state.FindStream(name); {
+	case errors.Is(err, event.ErrStreamNotFound):
+	case err != nil:
+		return err
+	case from.Overdue(tx.clocks()): // it counts as deleted, but a node that starts would find its tail
+		tx.changes.SetPair(stored.LateLinkKey(s.SID, from.SID), l.Encode())
+	case !from.Gone:
+		l.Acked, l.Tail = from.Tail, from.Tail
+	}
+	s.Links[name] = l
+	linkChanged(tx, s, name, l)
+	return nil
+}
+
+// linkStreams adds and removes streams of a subscription. It does not remove streams that the pattern selects.
+func linkStreams(tx *transaction, c *event.LinkStreams) (event.Result, error) {
+	s := tx.state.Subs.Find(c.ID)
+	if s == nil {
+		return refuse(event.ErrSubscriptionNotFound), nil
+	}
+	if len(c.Add)+len(c.Remove) > event.MaxNamedStreams {
+		return refuse(&event.TooManySubscriptions{What: "streams named in one request", Limit: event.MaxNamedStreams}), nil
+	}
+	if len(s.Links)+len(c.Add) > event.MaxSubscribedStreams {
+		return refuse(&event.TooManySubscriptions{What: "streams of one subscription", Limit: event.MaxSubscribedStreams}), nil
+	}
+	for _, name := range c.Add {
+		if err := linkNow(tx, s, name); err != nil {
+			return event.Result{}, err
+		}
+	}
+	for _, name := range c.Remove {
+		switch l := s.Links[name]; {
+		case l == nil:
+		case s.Watches(name):
+			l.Explicit = false
+			linkChanged(tx, s, name, l)
+		default:
+			unlink(tx, s, name)
+		}
+	}
+	return event.Result{Subscription: s.View()}, nil
+}
+
+func unlink(tx *transaction, s *stored.Subscription, name event.StreamName) {
+	delete(s.Links, name)
+	tx.changes.SetPair(stored.LinkKey(s.SID, name), stored.Forgotten)
+	tx.effects.WriteString("unlinked " + string(name))
+	tx.effects.Write(s.SID[:])
+}
+
+// linkChanged stores a link.
+func linkChanged(tx *transaction, s *stored.Subscription, name event.StreamName, l *stored.Link) {
+	value := l.Encode()
+	tx.changes.SetPair(stored.LinkKey(s.SID, name), value)
+	tx.effects.WriteString(string(name))
+	tx.effects.Write(value)
+}
+
+// subscriptionChanged stores a subscription and wakes the loop that delivers webhooks.
+func subscriptionChanged(tx *transaction, s *stored.Subscription) {
+	value := s.Encode()
+	tx.changes.SetPair(stored.SubscriptionKey(s.ID), value)
+	tx.effects.Write(value)
+	tx.touch(state.WatchedSubscriptions)
+}
+
+// noticeAppend tells the subscriptions that a stream was created or got messages. before is its old tail. If a pattern
+// selects a new stream, the stream is linked from there.
+func noticeAppend(tx *transaction, s *stored.Stream, before event.Offset) error {
+	for _, sub := range tx.state.Subs.List {
+		l := sub.Links[s.Name]
+		if l == nil {
+			if !sub.Watches(s.Name) || len(sub.Links) >= event.MaxSubscribedStreams {
+				continue
+			}
+			l = &stored.Link{Acked: before}
+			sub.Links[s.Name] = l
+			linkChanged(tx, sub, s.Name, l)
+		}
+		l.Tail = s.Tail
+		if l.Tail > l.Acked && sub.WakeID == "" {
+			if err := wakeSubscription(tx, sub, s.Name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// noticeEnd removes a deleted stream from the subscriptions.
+func noticeEnd(tx *transaction, name event.StreamName) {
+	for _, sub := range tx.state.Subs.List {
+		if sub.Links[name] != nil {
+			unlink(tx, sub, name)
+		}
+	}
+}
+
+// wakeSubscription starts the next wake: a webhook must be delivered, or a wake event is appended.
+func wakeSubscription(tx *transaction, s *stored.Subscription, trigger event.StreamName) error {
+	s.Generation++
+	s.WakeID = fmt.Sprintf("w_%x_%x", tx.index, s.Generation)
+	s.Trigger, s.Holder, s.Deadline = trigger, "", 0
+	if s.Config.Type == event.SubscriptionWebhook {
+		s.Deadline = tx.clocks().Uptime + s.Config.LeaseMs
+	}
+	subscriptionChanged(tx, s)
+	if s.Config.Type == event.SubscriptionWebhook {
+		return nil
+	}
+	to, err := findStream(tx, s.Config.WakeStream)
+	switch {
+	case errors.Is(err, event.ErrStreamNotFound), errors.Is(err, event.ErrStreamGone):
+		return nil // workers can claim without a wake event
+	case err != nil:
+		return err
+	case to.Closed:
+		return nil
+	}
+	notice := wakeEvent{s.ID, trigger, s.Generation, tx.now}
+	to = writableStream(tx, to)
+	before := to.Tail
+	tx.changes.AddRecord(&to.LogHead, 0, tx.now, notice.appendJSON(nil))
+	streamChanged(tx, to)
+	return noticeAppend(tx, to, before)
+}
+
+// claimWake gives the pending messages to a worker, unless another worker has them.
+func claimWake(tx *transaction, c *event.ClaimWake) (event.Result, error) {
+	s := tx.state.Subs.Find(c.ID)
+	if s == nil || s.Config.Type != event.SubscriptionPullWake {
+		return refuse(event.ErrSubscriptionNotFound), nil
+	}
+	if s.Holder != "" {
+		return refuse(&event.WakeClaimed{Holder: s.Holder, Generation: s.Generation}), nil
+	}
+	first, ok := s.Pending()
+	if !ok {
+		return refuse(event.ErrNothingPending), nil
+	}
+	if s.WakeID == "" {
+		if err := wakeSubscription(tx, s, first); err != nil {
+			return event.Result{}, err
+		}
+	}
+	s.Holder = c.Worker
+	s.Deadline = tx.clocks().Uptime + s.Config.LeaseMs
+	subscriptionChanged(tx, s)
+	return event.Result{Subscription: s.View()}, nil
+}
+
+// ackWake records what the woken consumer has processed. When the consumer is done, the wake ends.
+func ackWake(tx *transaction, c *event.AckWake) (event.Result, error) {
+	s := tx.state.Subs.Find(c.ID)
+	if s == nil {
+		return refuse(event.ErrSubscriptionNotFound), nil
+	}
+	if s.WakeID == "" || c.Generation != s.Generation || c.WakeID != s.WakeID {
+		return refuse(&event.WakeFenced{Generation: s.Generation}), nil
+	}
+	if len(c.Acks) > event.MaxSubscribedStreams {
+		return refuse(&event.TooManySubscriptions{What: "acknowledgements", Limit: event.MaxSubscribedStreams}), nil
+	}
+	for _, ack := range c.Acks {
+		if bad := s.BadAck(ack); bad != "" {
+			return refuse(&event.BadAck{Stream: ack.Stream, Reason: bad}), nil
+		}
+	}
+	for _, ack := range c.Acks {
+		l := s.Links[ack.Stream]
+		l.Acked = max(l.Acked, ack.Offset)
+		linkChanged(tx, s, ack.Stream, l)
+	}
+	s.Deadline = tx.clocks().Uptime + s.Config.LeaseMs
+	if !c.Done {
+		subscriptionChanged(tx, s)
+		return event.Result{Subscription: s.View()}, nil
+	}
+	next, err := endWake(tx, s)
+	return event.Result{Subscription: s.View(), NextWake: next}, err
+}
+
+// endWake ends the current wake. If something is pending, it starts the next one.
+func endWake(tx *transaction, s *stored.Subscription) (next bool, err error) {
+	s.WakeID, s.Trigger, s.Holder, s.Deadline = "", "", "", 0
+	subscriptionChanged(tx, s)
+	first, next := s.Pending()
+	if next {
+		err = wakeSubscription(tx, s, first)
+	}
+	return next, err
+}
+
+// lapseWake ends a wake whose consumer did not renew its lease in time.
+func lapseWake(tx *transaction, c *event.LapseWake) (event.Result, error) {
+	s := tx.state.Subs.Find(c.ID)
+	if s == nil || s.Generation != c.Generation || s.Deadline == 0 || tx.clocks().Uptime < s.Deadline {
+		return refuse(event.ErrStaleVerdict), nil
+	}
+	_, err := endWake(tx, s)
+	return event.Result{Subscription: s.View()}, err
+}
+
+// noteWebhook records whether a subscription's webhook can be reached.
+func noteWebhook(tx *transaction, c *event.NoteWebhook) event.Result {
+	s := tx.state.Subs.Find(c.ID)
+	if s == nil {
+		return refuse(event.ErrSubscriptionNotFound)
+	}
+	if s.Failing != c.Failing {
+		s.Failing = c.Failing
+		subscriptionChanged(tx, s)
+	}
+	return event.Result{Subscription: s.View()}
+}

@@ -1,0 +1,99 @@
+package rules
+
+import (
+	"encoding/binary"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// transaction applies one committed entry. It contains what the entry reads, the overlay for its changes, and who must
+// be notified of them afterwards. It runs under the state's lock.
+//
+// The rules for the commands are plain functions that take a transaction.
+type transaction struct {
+	state   *state.State
+	changes *stored.Overlay // takes every change
+	index   uint64
+	now     event.Time  // log time
+	level   event.Level // the roster's level when the entry began; rules that have changed check it
+
+	effects xxhash.Digest // a hash of all changes: the next state hash
+
+	asked map[event.ThreadID]askedBy // interrupts of threads from which this entry has deleted runs
+	calls []event.ThreadID           // see [callChanged]
+
+	freePosition int // the first one after the entry's commands, for a command that creates several runs
+
+	wake state.WakeList
+
+	lessor     bool              // there is a lessor to notify
+	leaseViews []event.LeaseView // the changes for the lessor: see fsm.Machine.OnLease
+}
+
+// begin returns the transaction of the entry at index. lessor says that there is a lessor to notify.
+func begin(s *state.State, index uint64, lessor bool) *transaction {
+	return &transaction{state: s, changes: s.Active, index: index, level: s.Roster.Load().Level, lessor: lessor}
+}
+
+// effect adds numbers that describe a change to the state hash.
+func (tx *transaction) effect(numbers ...uint64) {
+	var b [8]byte
+	for _, n := range numbers {
+		binary.BigEndian.PutUint64(b[:], n)
+		tx.effects.Write(b[:])
+	}
+}
+
+// clocks returns the log's clocks at this entry.
+func (tx *transaction) clocks() stored.Clocks { return tx.changes.Meta.Clocks() }
+
+// touch wakes the watches of that name.
+func (tx *transaction) touch(name event.RunID) { tx.wake.Names = append(tx.wake.Names, name) }
+
+// touchRun wakes the watches of the run and of its thread.
+func (tx *transaction) touchRun(r *stored.Run) {
+	tx.touch(r.ID)
+	tx.wake.Threads = append(tx.wake.Threads, r.Thread)
+}
+
+// announce adds a message to the stream of changes. It contains the run directly after the change.
+func (tx *transaction) announce(kind event.ChangeKind, r *stored.Run) {
+	raw := appendChange(nil, &event.Change{
+		Change: kind, RunID: r.ID, ThreadID: r.Thread, Status: r.Status,
+		Epoch: r.Epoch, Holder: r.Holder, Tail: r.Tail, Time: tx.now,
+	})
+	c := &tx.changes.Meta.Changes
+	c.Trim(tx.now)
+	log := &stored.LogHead{SID: stored.ChangesID, Tail: c.Tail, Chain: c.Chain}
+	tx.changes.AddRecord(log, 0, tx.now, raw)
+	c.Tail, c.Chain = log.Tail, log.Chain
+	tx.wake.Changes = true
+}
+
+// noteLease notifies the lessor of a change, if the lessor may have to act on the run. renewed says that the lease time
+// begins again.
+func (tx *transaction) noteLease(r *stored.Run, renewed bool) {
+	if concernsLessor(r) {
+		tx.tellLessor(r, renewed)
+	}
+}
+
+func concernsLessor(r *stored.Run) bool {
+	return r.Lease != "" || r.TakeoverMs != nil || r.CancelRequested || r.Offered()
+}
+
+// tellLessor notifies the lessor of a change, whatever the run is like.
+func (tx *transaction) tellLessor(r *stored.Run, renewed bool) {
+	if tx.lessor {
+		v := state.LeaseView(r)
+		v.Renewed = renewed
+		tx.leaseViews = append(tx.leaseViews, v)
+	}
+}
+
+// clock returns the log's clock at this entry.
+func (tx *transaction) clock() event.Clock { return state.ClockOf(&tx.changes.Meta) }

@@ -1,0 +1,125 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/words"
+)
+
+// In how many earlier runs of a thread a search looks for the original of a message. A client that repeats history does
+// so in each run, so the original or another copy is nearly always in the run before. A question is usually new, and
+// then all of these runs are read in vain. So is a system prompt with the time of day. Therefore the search also ends after
+// some runs that have matches in their own history.
+const (
+	runsBeforeHistory = 1000
+	runsBeforeTurn    = 20
+	runsWithHistory   = 20
+)
+
+// maxKeptMatches limits the matches of earlier runs that one request remembers.
+const maxKeptMatches = 50_000
+
+// repeated reports for each match of a run whether it only repeats a message of an earlier run of the thread. Earlier
+// runs count only if the caller may read them and the archive gives them if necessary. So the caller gets one hit for each
+// message that it can see, and learns nothing about other runs.
+func (s *search) repeated(ctx context.Context, r *stored.Run, found []messageMatch) ([]bool, error) {
+	repeated := make([]bool, len(found))
+	var undecided []int
+	for i, m := range found {
+		if m.source != projection.SourceStream {
+			undecided = append(undecided, i)
+		}
+	}
+	if len(undecided) == 0 || r.Ordinal == 0 {
+		return repeated, nil
+	}
+	compared, withHistory := 0, 0
+	for earlier, err := range s.runs(ctx, s.may, &event.RunFilter{ThreadID: r.Thread}, r.SID) {
+		if err != nil {
+			return nil, err
+		}
+		known, err := s.earlierMatches(ctx, earlier)
+		if err != nil {
+			return nil, err
+		}
+		compared++
+		if known != noMatches || compared == runsBeforeTurn {
+			originals := known.originals()
+			undecided = slices.DeleteFunc(undecided, func(i int) bool {
+				repeated[i] = originals.has(&found[i])
+				return repeated[i] || found[i].source == projection.SourceTurn && compared == runsBeforeTurn
+			})
+		}
+		if slices.ContainsFunc(known.messages, func(m messageMatch) bool { return m.source == projection.SourceHistory }) {
+			withHistory++
+		}
+		if compared == runsBeforeHistory || withHistory == runsWithHistory || len(undecided) == 0 {
+			break
+		}
+	}
+	return repeated, nil
+}
+
+// earlierMatches is matchesOf for a run that later runs may repeat. The request remembers the result without its texts.
+func (s *search) earlierMatches(ctx context.Context, r *foundRun) (*runMatches, error) {
+	if known := s.earlier[r.sid]; known != nil {
+		return known, nil
+	}
+	if may, err := s.mayMatch(ctx, r, true); !may {
+		return noMatches, err
+	}
+	found, err := s.matchesOf(ctx, r)
+	if errors.Is(err, errSkipped) {
+		return noMatches, nil
+	} else if err != nil {
+		return nil, err
+	}
+	for i := range found.messages {
+		found.messages[i].match = words.Match{}
+	}
+	if s.kept += len(found.messages); s.kept > maxKeptMatches {
+		clear(s.earlier)
+		s.kept = len(found.messages)
+	}
+	s.earlier[r.sid] = found
+	return found, nil
+}
+
+// originals has the matches of a run as sets, so that the comparison of two runs takes linear time.
+type originals struct {
+	withdrawn projection.Withdrawn
+	keys      map[originalKey]bool
+}
+
+// originalKey is the id and the role of a message, its text, or all of them.
+type originalKey struct {
+	id, role string
+	text     uint64
+}
+
+func (f *runMatches) originals() originals {
+	o := originals{f.withdrawn, make(map[originalKey]bool, 3*len(f.messages))}
+	for _, m := range f.messages {
+		o.keys[originalKey{m.id, m.role, m.text}], o.keys[originalKey{text: m.text}] = true, true
+		if m.id != "" {
+			o.keys[originalKey{id: m.id, role: m.role}] = true
+		}
+	}
+	return o
+}
+
+// has reports whether a later run's message repeats one of the originals.
+//
+// In history, the id or the text is enough, because clients give messages new ids, and encode arguments again. The
+// question of a run needs both, because users ask the same again, and clients use ids again.
+func (o originals) has(later *messageMatch) bool {
+	if later.source != projection.SourceHistory {
+		return o.keys[originalKey{later.id, later.role, later.text}]
+	}
+	return o.withdrawn.Has(later.id) || o.keys[originalKey{id: later.id, role: later.role}] || o.keys[originalKey{text: later.text}]
+}

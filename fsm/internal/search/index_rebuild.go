@@ -1,0 +1,243 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"runtime/debug"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+const (
+	// fullCatalogBytes is the size at which a catalog gets no more runs.
+	fullCatalogBytes = 8 << 20
+	// maxIndexedBytes limits the memory for the transcript of a run. A run that needs more gets a row without words.
+	maxIndexedBytes = 32 << 20
+	// summedFrom is the first ordinal for which the indexer stores the sum of a thread. The rows of fewer runs are as quick.
+	summedFrom = 2
+)
+
+// rebuild replaces slots of the index once. The new catalogs have the rows of the old ones that still count.
+type rebuild struct {
+	*scan
+	log        *slog.Logger
+	firstPause time.Duration            // before runs are tried again that the archive does not give
+	fill       bool                     // ended runs without a row get one
+	useArchive bool                     // also those that only the archive has
+	stripped   map[stored.StreamID]bool // runs whose words are dropped
+
+	full    bool                    // the last new slot has no catalog, and has runs that were not looked at
+	threads map[event.ThreadID]bool // whose sums are behind the new rows
+}
+
+func (x *Indexer) newRebuild(p *pace) *rebuild {
+	return &rebuild{scan: x.finder.newScan(p), log: x.finder.settings.Logger, firstPause: x.finder.settings.IndexEvery}
+}
+
+// update rebuilds a slot if it lacks ended runs, or has many deleted ones. It returns up to where it has looked.
+func (r *rebuild) update(ctx context.Context, slot *state.IndexSlot) (event.SID, error) {
+	notes, changes := &slot.Notes, slot.Changes()
+	r.fill, r.useArchive = true, !time.Now().Before(notes.RetryAt)
+	retry := notes.Unread > 0 && r.useArchive
+	if notes.Settled == changes && !retry {
+		return slot.Last, nil
+	}
+	if slot.Size() > 0 {
+		p, rows, err := r.presence(ctx, slot)
+		if err != nil {
+			return slot.Last, err
+		}
+		notes.Runs, notes.Unread = rows-p.Dead+len(p.Others), min(notes.Unread, p.OthersEnded)
+		if p.OthersEnded == notes.Unread && !retry && p.Dead <= rows/4 {
+			notes.Settled = changes
+			return slot.Last, nil
+		}
+	}
+	done, err := r.replace(ctx, []*state.IndexSlot{slot})
+	if err == nil {
+		notes.Settled = changes // if the slot has stayed
+	}
+	return done, err
+}
+
+// erase rebuilds a slot with a catalog if that has deleted runs.
+func (r *rebuild) erase(ctx context.Context, slot *state.IndexSlot) error {
+	p, _, err := r.presence(ctx, slot)
+	if err == nil && p.Dead > 0 {
+		_, err = r.replace(ctx, []*state.IndexSlot{slot})
+	}
+	return err
+}
+
+func (r *rebuild) presence(ctx context.Context, slot *state.IndexSlot) (p *state.Presence, rows int, err error) {
+	cat, err := r.finder.state.Index.Open(slot)
+	if err != nil {
+		return nil, 0, err
+	}
+	p, err = presenceOf(ctx, r.finder.state, slot, cat, r.pace)
+	return p, cat.Len(), err
+}
+
+// replace replaces neighbours. Of a single slot without a catalog, it takes only the runs for one catalog. It returns up to
+// where it has looked.
+func (r *rebuild) replace(ctx context.Context, old []*state.IndexSlot) (event.SID, error) {
+	dir, last := r.finder.state.Index, old[len(old)-1].Last
+	blank := len(old) == 1 && old[0].Size() == 0
+	var slots []*state.IndexSlot
+	done := old[0].After
+	for done != last && (len(slots) == 0 || !blank) {
+		slot, err := r.build(ctx, done, last)
+		if err != nil {
+			dir.Remove(slots)
+			return last, err
+		}
+		r.planRetry(&slot.Notes, &old[0].Notes)
+		slots, done = append(slots, slot), slot.Last
+	}
+	if first := slots[0]; blank && done == last && first.Size() == 0 {
+		own, built := &old[0].Notes, &first.Notes
+		own.Runs, own.Unread, own.RetryAt, own.RetryPause = built.Runs, built.Unread, built.RetryAt, built.RetryPause
+		return last, nil
+	}
+	if done != last {
+		slots = append(slots, &state.IndexSlot{After: done, Last: last})
+	}
+	dir.Replace(old, slots)
+	return done, nil
+}
+
+// planRetry says when the runs of a new slot are tried again that the archive has not given.
+func (r *rebuild) planRetry(built, old *state.SlotNotes) {
+	switch {
+	case built.Unread == 0:
+	case r.useArchive:
+		built.RetryPause = min(max(2*old.RetryPause, r.firstPause), mostIndexPause)
+		built.RetryAt = time.Now().Add(built.RetryPause)
+	default:
+		built.RetryAt, built.RetryPause = old.RetryAt, old.RetryPause
+	}
+}
+
+// build returns a slot with the first runs of a range. It has the whole range if all runs fit, unless that has no end.
+func (r *rebuild) build(ctx context.Context, after, last event.SID) (*state.IndexSlot, error) {
+	runs, more, err := r.firstRuns(ctx, after, last)
+	if err != nil {
+		return nil, err
+	}
+	b := index.NewBuilder(func() error { return r.pace.step(ctx) })
+	taken, unread := 0, 0
+	for ; taken < len(runs) && b.Size() < fullCatalogBytes; taken++ {
+		if err := r.add(ctx, b, runs[taken]); errors.Is(err, errSkipped) {
+			unread++
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if r.full = more || taken < len(runs); r.full || last == index.End && b.Len()+unread > 0 {
+		last = event.SID(runs[taken-1].SID)
+	}
+	slot := &state.IndexSlot{After: after, Last: last}
+	if b.Len() > 0 {
+		catalog, err := b.Finish()
+		if err == nil {
+			slot, err = r.finder.state.Index.Write(after, last, catalog)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	slot.Notes.Runs, slot.Notes.Unread = taken, unread
+	slot.Notes.Rows.Store(int64(b.Len()))
+	return slot, nil
+}
+
+// firstRuns returns as many heads as a catalog can have rows. They hold no view, because the rest of the work takes long.
+func (r *rebuild) firstRuns(ctx context.Context, after, last event.SID) (runs []*stored.Run, more bool, err error) {
+	for run, err := range runsBetween(ctx, r.finder.state, after, last) {
+		if err == nil {
+			err = r.pace.step(ctx)
+		}
+		if err != nil || len(runs) == index.MaxRows {
+			return runs, true, err
+		}
+		head := *run.Run
+		head.Metadata = nil
+		runs = append(runs, &head)
+	}
+	return runs, false, nil
+}
+
+// add adds an ended run from its row, from the catalog of its pack, or from its events. The error is errSkipped if the run
+// stays without a row.
+func (r *rebuild) add(ctx context.Context, b *index.Builder, head *stored.Run) error {
+	if err := r.pace.step(ctx); err != nil || !head.Ended() {
+		return err
+	}
+	run := r.found(read.ListedRun{Run: head})
+	if run.cat != nil {
+		return b.Copy(run.cat.Catalog, run.row, !r.stripped[run.sid])
+	}
+	if !r.fill {
+		return errSkipped
+	}
+	pointer, err := pointerWithoutCopy(r.finder.state, run)
+	switch {
+	case err != nil:
+		return err
+	case pointer != nil && r.useArchive:
+		err = r.addFromPack(ctx, b, run)
+	case pointer != nil:
+		return errSkipped
+	default:
+		err = r.addFromEvents(ctx, b, run)
+	}
+	if err == nil && head.Ordinal >= summedFrom {
+		if r.threads == nil {
+			r.threads = make(map[event.ThreadID]bool)
+		}
+		r.threads[head.Thread] = true
+	}
+	return err
+}
+
+// addFromPack does not read the run itself. That would be one request for each run, and the leader will soon have written
+// the catalog of the pack.
+func (r *rebuild) addFromPack(ctx context.Context, b *index.Builder, run *foundRun) error {
+	r.archive.requests = 0 // only pages have a limit
+	cat, row, err := r.packRow(ctx, run)
+	if err != nil {
+		return err
+	}
+	if cat == nil {
+		return errSkipped
+	}
+	return b.Copy(cat.Catalog, row, true)
+}
+
+func (r *rebuild) addFromEvents(ctx context.Context, b *index.Builder, run *foundRun) error {
+	var whole *projection.WholeRun
+	err := r.read(ctx, run, func(read *state.RunRead) (err error) {
+		defer func() { // every node reads every run, so one fault in a projection could stop the whole cluster
+			if recover() != nil {
+				r.log.Error("a run cannot be indexed", "run", read.Run.ID, "stack", string(debug.Stack()))
+				err = errSkipped
+			}
+		}()
+		folds := projection.NewWholeRun(uint64(read.Run.Ordinal)+1, maxIndexedBytes)
+		if err = feed(ctx, read, 0, r.pace, folds.Apply); err == nil {
+			whole = folds
+		}
+		return err
+	})
+	if whole == nil || err != nil {
+		return err
+	}
+	return read.AddToIndex(b, run.head.Run, whole)
+}

@@ -1,0 +1,81 @@
+package search
+
+import (
+	"context"
+	"encoding/binary"
+	"math/bits"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// How the index and the state fit together. The index is never trusted about which runs exist. A row counts only if the
+// state has an ended run with its stream id and its hash of records. Apply touches the slot of each run that is created,
+// ends, is patched or is deleted. It never reads the index.
+
+// presenceOf returns the presence of a slot with a catalog. It reads the heads of the runs only after a change.
+func presenceOf(ctx context.Context, s *state.State, slot *state.IndexSlot, cat *index.Catalog, pace *pace) (*state.Presence, error) {
+	changes := slot.Changes()
+	if p := slot.Notes.Presence.Load(); p != nil && p.Changes == changes {
+		return p, nil
+	}
+	p := &state.Presence{Changes: changes, Live: index.NewSet(cat.Len()), Imported: index.NewSet(cat.Len()), Dead: cat.Len()}
+	for r, err := range runsBetween(ctx, s, slot.After, slot.Last) {
+		if err == nil {
+			err = pace.step(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if row, ok := findRow(cat, r.Run); ok {
+			addRow(p, cat, row, r.Run)
+		} else if p.Others = append(p.Others, r.SID); r.Ended() {
+			p.OthersEnded++
+		}
+	}
+	slot.Notes.Presence.Store(p)
+	slot.Notes.Rows.Store(int64(cat.Len() - p.Dead))
+	return p, nil
+}
+
+func addRow(p *state.Presence, cat *index.Catalog, row int, r *stored.Run) {
+	p.Live.Add(row)
+	p.Dead--
+	if _, imported := event.ImportOf(r.Metadata); imported {
+		p.Imported.Add(row)
+	}
+	if cat.Row(row).Listing == index.Listed {
+		p.Listed++
+	}
+}
+
+// runsBetween returns the runs of a range of stream ids, the oldest first.
+func runsBetween(ctx context.Context, s *state.State, after, last event.SID) read.RunSequence {
+	return func(yield func(read.ListedRun, error) bool) {
+		for r, err := range read.ListRuns(ctx, s, event.RunQuery{Ascending: true}, stored.StreamID(after), nil) {
+			if err == nil && index.Compare(event.SID(r.SID), last) > 0 || !yield(r, err) {
+				return
+			}
+		}
+	}
+}
+
+// findRow returns the row of a run, if the catalog has one that counts.
+func findRow(cat *index.Catalog, r *stored.Run) (int, bool) {
+	row, ok := cat.Find(event.SID(r.SID))
+	return row, ok && r.Ended() && cat.Row(row).Chain == r.Chain && cat.Row(row).IDHash == read.IDHash(r.ID)
+}
+
+// nextSID and previousSID return the neighbours of a stream id. The zero id and [index.End] are neighbours.
+func nextSID(sid event.SID) event.SID     { return addToSID(sid, 0, 1) }
+func previousSID(sid event.SID) event.SID { return addToSID(sid, ^uint64(0), ^uint64(0)) }
+
+func addToSID(sid event.SID, high, low uint64) event.SID {
+	low, carry := bits.Add64(binary.BigEndian.Uint64(sid[8:]), low, 0)
+	binary.BigEndian.PutUint64(sid[:], binary.BigEndian.Uint64(sid[:])+high+carry)
+	binary.BigEndian.PutUint64(sid[8:], low)
+	return sid
+}

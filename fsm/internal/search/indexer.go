@@ -1,0 +1,246 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// Indexer keeps the node's index up to date, in rounds. A round gives rows to ended runs, merges small catalogs, and drops
+// the words of archived runs if the index is too large.
+type Indexer struct {
+	finder *Finder
+	pacer  *pacer
+
+	writing   chan struct{} // has an element while slots are rebuilt
+	nextStrip time.Time
+	stop      context.CancelFunc
+	running   sync.WaitGroup
+}
+
+// NewIndexer returns the indexer for the index that f uses.
+func NewIndexer(f *Finder) *Indexer {
+	return &Indexer{finder: f, pacer: newPacer(f.pacer.applied, indexShare), writing: make(chan struct{}, 1), stop: func() {}}
+}
+
+// Start begins the rounds, if the settings want them.
+func (x *Indexer) Start() {
+	if x.finder.settings.IndexEvery <= 0 {
+		return
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	x.stop = stop
+	x.running.Go(func() {
+		for pause := x.finder.settings.IndexEvery; ctx.Err() == nil; sleep.For(ctx, pause) {
+			if err := x.finder.state.NoteDamage(x.Round(ctx)); err == nil || errors.Is(err, index.ErrDamaged) {
+				pause = x.finder.settings.IndexEvery
+			} else if ctx.Err() == nil {
+				pause = min(2*pause, mostIndexPause)
+				x.finder.settings.Logger.Warn("the index cannot be updated, so searches read more runs", "error", err)
+			}
+		}
+	})
+}
+
+// mostIndexPause limits the pauses after failures, which double.
+const mostIndexPause = 15 * time.Minute
+
+// Close ends the rounds, and waits for the current one.
+func (x *Indexer) Close() {
+	x.stop()
+	x.running.Wait()
+}
+
+// Round updates the index once. Only one round can run at a time.
+func (x *Indexer) Round(ctx context.Context) error {
+	p := x.pacer.begin()
+	defer p.end()
+	for _, work := range []func(context.Context, *pace) error{x.update, x.merge, x.strip} {
+		if err := work(ctx, p); err != nil {
+			return err
+		}
+	}
+	return x.finder.sums.store(ctx, x.finder.state.Tasks)
+}
+
+// exclusively calls f while nothing else rebuilds slots.
+func (x *Indexer) exclusively(ctx context.Context, f func() error) error {
+	select {
+	case x.writing <- struct{}{}:
+		defer func() { <-x.writing }()
+		return f()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// update looks at the slots that have changed. It does not follow the runs that are created meanwhile.
+func (x *Indexer) update(ctx context.Context, p *pace) error {
+	dir := x.finder.state.Index
+	for after, more := (event.SID{}), true; more && after != index.End; {
+		if x.finder.settings.SpareDisk != nil && x.finder.settings.SpareDisk() < 2*fullCatalogBytes {
+			return nil // the node reports its disk
+		}
+		r := x.newRebuild(p)
+		err := x.exclusively(ctx, func() (err error) {
+			slot := dir.At(nextSID(after))
+			after, err = r.update(ctx, slot)
+			more = slot.Last != index.End || r.full
+			return err
+		})
+		if err == nil {
+			err = x.sumThreads(ctx, r)
+		}
+		if err == nil && r.full {
+			err = x.strip(ctx, p) // a long backlog must not fill the disk
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sumThreads brings the sums of the threads up to date whose runs have got rows.
+func (x *Indexer) sumThreads(ctx context.Context, r *rebuild) error {
+	if len(r.threads) == 0 {
+		return nil
+	}
+	for thread := range r.threads {
+		if _, err := r.threadSummary(ctx, thread); err != nil {
+			return err
+		}
+	}
+	return x.finder.sums.store(ctx, x.finder.state.Tasks)
+}
+
+// merge joins neighbours while the older one has at most twice as many runs. So a run is copied only a few times.
+func (x *Indexer) merge(ctx context.Context, p *pace) error {
+	dir := x.finder.state.Index
+	for i := 0; i+2 < len(dir.Slots()); i++ { // the last slot stays without a catalog
+		err := x.exclusively(ctx, func() error {
+			slots := dir.Slots()
+			if i+2 >= len(slots) || !mergeable(slots[i], slots[i+1]) {
+				return nil
+			}
+			_, err := x.newRebuild(p).replace(ctx, slots[i:i+2])
+			if len(dir.Slots()) < len(slots) {
+				i = max(-1, i-2)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func mergeable(older, newer *state.IndexSlot) bool {
+	a, b := &older.Notes, &newer.Notes
+	return a.Runs <= 2*b.Runs && a.Runs+b.Runs <= index.MaxRows && a.Unread+b.Unread == 0 && older.Size()+newer.Size() <= fullCatalogBytes*3/4
+}
+
+// After fruitlessLookups runs that are not archived, strip gives up for stripPauses rounds.
+const (
+	fruitlessLookups = 2 * index.MaxRows
+	stripPauses      = 12
+)
+
+// strip drops the words of runs that only the archive has, the oldest first, until the index has its allowed size.
+func (x *Indexer) strip(ctx context.Context, p *pace) error {
+	s := x.finder.state
+	excess, lookups := IndexBytes(s)-x.finder.settings.IndexBytes, 0
+	if excess <= 0 || time.Now().Before(x.nextStrip) {
+		return nil
+	}
+	for _, slot := range s.Index.Slots() {
+		if excess <= 0 {
+			return nil
+		}
+		if known := slot.Notes.Presence.Load(); known != nil && known.Listed == 0 || lookups >= fruitlessLookups {
+			continue
+		}
+		r := x.newRebuild(p)
+		err := x.exclusively(ctx, func() (err error) {
+			if r.stripped, err = r.archivedWithWords(slot, &lookups); len(r.stripped) > 0 && err == nil {
+				_, err = r.replace(ctx, []*state.IndexSlot{slot})
+				excess, lookups = IndexBytes(s)-x.finder.settings.IndexBytes, 0
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	x.nextStrip = time.Now().Add(stripPauses * x.finder.settings.IndexEvery)
+	return nil
+}
+
+// archivedWithWords returns the runs of a slot that only the archive has, and whose words the catalog has.
+func (r *rebuild) archivedWithWords(slot *state.IndexSlot, lookups *int) (map[stored.StreamID]bool, error) {
+	cat, archived := r.catalogOf(slot), make(map[stored.StreamID]bool)
+	for i := 0; cat != nil && i < cat.Len(); i++ {
+		if row := cat.Row(i); row.Listing == index.Listed {
+			*lookups++
+			pointer, err := pointerWithoutCopy(r.finder.state, &foundRun{sid: stored.StreamID(row.SID)})
+			if err != nil {
+				return nil, err
+			}
+			if pointer != nil {
+				archived[stored.StreamID(row.SID)] = true
+			}
+		}
+	}
+	return archived, nil
+}
+
+// Erase returns nil when no file of the index has anything of the runs that were deleted before the call.
+func (x *Indexer) Erase(ctx context.Context) error {
+	s, p := x.finder.state, x.finder.pacer.begin()
+	defer p.end()
+	return x.exclusively(ctx, func() error {
+		for _, slot := range s.Index.Slots() {
+			if slot.Size() == 0 {
+				continue
+			}
+			err := x.newRebuild(p).erase(ctx, slot)
+			if ctx.Err() != nil || errors.Is(err, stored.ErrDamaged) || errors.Is(err, state.ErrClosed) {
+				return errors.Join(ctx.Err(), err)
+			}
+			if err != nil { // the disk can be full. A later round builds the catalog again
+				s.Index.Replace([]*state.IndexSlot{slot}, []*state.IndexSlot{{After: slot.After, Last: slot.Last}})
+			}
+		}
+		return s.Index.Sweep()
+	})
+}
+
+// IndexBytes returns the size of the files of the index.
+func IndexBytes(s *state.State) (size int64) {
+	for _, slot := range s.Index.Slots() {
+		size += slot.Size()
+	}
+	return size
+}
+
+// UnindexedRuns returns the number of ended runs without a row. It is exact when the indexer has seen all changes.
+func UnindexedRuns(s *state.State) int64 {
+	s.Mu.RLock()
+	var ended int64
+	if s.Active != nil {
+		ended = int64(s.Active.Meta.Runs) - int64(len(s.OpenRuns.BySID))
+	}
+	s.Mu.RUnlock()
+	for _, slot := range s.Index.Slots() {
+		ended -= slot.Notes.Rows.Load()
+	}
+	return max(0, ended)
+}

@@ -1,0 +1,107 @@
+package search
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// readable reports whether a caller may read the run.
+func readable(r read.ListedRun, may *event.Readable) bool {
+	return slices.Contains(may.Threads, r.Thread) || slices.Contains(may.Runs, r.ID) ||
+		slices.ContainsFunc(may.Prefixes, func(prefix string) bool { return strings.HasPrefix(string(r.ID), prefix) })
+}
+
+// untilCursor returns a cursor before which all runs started at until or later, so that a scan need not pass them one
+// by one. It is zero if until is nil.
+func untilCursor(s *state.State, until *event.Time) (after stored.StreamID, err error) {
+	if until != nil {
+		index := s.FlushedIndex()
+		err = s.ViewStored(func(v *stored.View) (err error) { after, err = stored.StartedFrom(v.Txn, *until, index); return err })
+	}
+	return after, err
+}
+
+// readableRuns returns the runs after a cursor that a caller may read, the newest first. It uses all of the filter
+// except its tool and its times. It has one list for each grant, so the runs of others cost nearly no time.
+func readableRuns(ctx context.Context, s *state.State, may *event.Readable, f *event.RunFilter, after stored.StreamID) read.RunSequence {
+	var lists []read.RunSequence
+	add := func(prefix string, thread event.ThreadID, among map[event.RunID]event.Epoch) {
+		lists = append(lists, read.ListRuns(ctx, s, event.RunQuery{Prefix: prefix, ThreadID: thread, Status: f.Status, Agent: f.Agent, Metadata: f.Metadata}, after, among))
+	}
+	for _, prefix := range may.Prefixes {
+		if strings.HasPrefix(f.Prefix, prefix) {
+			add(f.Prefix, f.ThreadID, nil)
+		} else if strings.HasPrefix(prefix, f.Prefix) {
+			add(prefix, f.ThreadID, nil)
+		}
+	}
+	for _, thread := range may.Threads {
+		if f.ThreadID == "" || f.ThreadID == thread {
+			add(f.Prefix, thread, nil)
+		}
+	}
+	if len(may.Runs) > 0 {
+		among := make(map[event.RunID]event.Epoch)
+		for _, id := range may.Runs {
+			among[id] = 0
+		}
+		add(f.Prefix, f.ThreadID, among)
+	}
+	all := read.RunSequence(func(func(read.ListedRun, error) bool) {})
+	for i, list := range lists {
+		if i > 0 {
+			list = mergeRuns(all, list)
+		}
+		all = list
+	}
+	return all
+}
+
+// mergeRuns merges two sequences in which the newest run comes first. A run that both have is returned once.
+func mergeRuns(a, b read.RunSequence) read.RunSequence {
+	return func(yield func(read.ListedRun, error) bool) {
+		next, stop := iter.Pull2(b)
+		defer stop()
+		other, otherErr, more := next()
+		for r, err := range a {
+			for ; err == nil && more && (otherErr != nil || bytes.Compare(other.SID[:], r.SID[:]) >= 0); other, otherErr, more = next() {
+				if (otherErr != nil || other.SID != r.SID) && (!yield(other, otherErr) || otherErr != nil) {
+					return
+				}
+			}
+			if !yield(r, err) || err != nil {
+				return
+			}
+		}
+		for more && yield(other, otherErr) {
+			other, otherErr, more = next()
+		}
+	}
+}
+
+// paceBytes is how many bytes of records a scan reads between two steps of its pace.
+const paceBytes = 128 << 10
+
+// feed gives the run's records to apply, beginning at an offset. Step records have their content: projections ignore it, and
+// tallies take only the numbers of tokens from it.
+func feed(ctx context.Context, s *state.RunRead, from event.Offset, p *pace, apply func(event.Record)) error {
+	var paceErr error
+	read := 0
+	err := s.EachWhole(ctx, from, func(r event.Record) bool {
+		apply(r)
+		if read += len(r.Raw); read >= paceBytes {
+			read, paceErr = 0, p.step(ctx)
+		}
+		return paceErr == nil
+	})
+	return errors.Join(err, paceErr)
+}

@@ -1,0 +1,145 @@
+package search
+
+import (
+	"context"
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// IndexSource reads the catalogs of the index that the archive has beside its packs.
+type IndexSource interface {
+	// ReadIndex returns the catalog of a pack, or nil if it is missing or damaged. An error says that the archive does not
+	// answer. It must limit its time.
+	ReadIndex(ctx context.Context, id event.PackID) (*index.Catalog, error)
+}
+
+// A page ends before the next run when it has made pageRequests requests to the archive. One run can need more, because it is
+// compared with earlier ones. After maxRequests, the page reads no further run from the archive.
+const (
+	pageRequests = 64
+	maxRequests  = 256
+)
+
+// maxPackCatalogBytes limits the size of the packs' catalogs that a scan keeps, beside the one that it has read last.
+const maxPackCatalogBytes = 16 << 20
+
+// errSkipped says that a scan cannot read a run, because the archive does not give it.
+var errSkipped = errors.New("fsm: the archive does not give the run")
+
+// archiveScan is the part of a [scan] that deals with the archive.
+type archiveScan struct {
+	requests int
+	down     bool // a request has failed, so the scan makes no more
+
+	packs map[event.PackID]*scannedCatalog // nil: it has none
+	bytes int64                            // of packs
+	last  *scannedCatalog                  // which probably has the next run, too
+}
+
+// spent reports whether the page must end.
+func (a *archiveScan) spent() bool { return a.requests >= pageRequests }
+
+// spend counts requests, and reports whether they may be made.
+func (a *archiveScan) spend(requests int) bool {
+	if a.down || a.requests >= maxRequests {
+		return false
+	}
+	a.requests += requests
+	return true
+}
+
+// classify converts the error of a read.
+func (a *archiveScan) classify(err error) error {
+	switch {
+	case errors.Is(err, state.ErrDeletedMeanwhile):
+		return nil
+	case errors.Is(err, event.ErrArchiveUnavailable):
+		a.down = true
+		return errSkipped
+	case errors.Is(err, event.ErrArchiveDamaged):
+		return errSkipped
+	}
+	return err
+}
+
+// packRow returns the row of a run in the catalog of its pack. cat is nil if there is none, or if this node has the run's
+// events and no catalog is at hand.
+func (sc *scan) packRow(ctx context.Context, r *foundRun) (cat *scannedCatalog, row int, err error) {
+	a := &sc.archive
+	if row, ok := rowInPack(a.last, r); ok {
+		return a.last, row, nil
+	}
+	pointer, err := pointerWithoutCopy(sc.finder.state, r)
+	if pointer == nil {
+		return nil, 0, err
+	}
+	cat, known := a.packs[pointer.Pack]
+	if !known {
+		if cat, err = sc.readPackCatalog(ctx, pointer.Pack); err != nil {
+			return nil, 0, err
+		}
+	}
+	if row, ok := rowInPack(cat, r); ok {
+		a.last = cat
+		return cat, row, nil
+	}
+	return nil, 0, nil
+}
+
+// rowInPack returns the row of a run. cat can be nil.
+func rowInPack(cat *scannedCatalog, r *foundRun) (int, bool) {
+	switch {
+	case cat == nil:
+		return 0, false
+	case r.cat == nil:
+		return findRow(cat.Catalog, r.head.Run)
+	}
+	row, ok := cat.Find(event.SID(r.sid))
+	return row, ok && cat.Row(row).Chain == r.cat.Row(r.row).Chain
+}
+
+// pointerWithoutCopy returns a run's pointer if only the archive has its events.
+func pointerWithoutCopy(s *state.State, r *foundRun) (p *stored.Pointer, err error) {
+	var v *stored.View
+	err = s.Locked(func() error {
+		if s.Archive.Used && r.status != event.StatusRunning {
+			v = s.View()
+		}
+		return nil
+	})
+	if v == nil {
+		return nil, err
+	}
+	defer v.Close()
+	return stored.PointerWithoutCopy(v.Txn, r.sid)
+}
+
+// readPackCatalog returns nil if the archive does not give the catalog.
+func (sc *scan) readPackCatalog(ctx context.Context, id event.PackID) (cat *scannedCatalog, err error) {
+	a := &sc.archive
+	if sc.finder.settings.Indexes == nil || !a.spend(1) {
+		return nil, nil
+	}
+	var st *stored.Store
+	if err := sc.finder.state.Locked(func() error { st = sc.finder.state.Store; return nil }); err != nil {
+		return nil, err
+	}
+	reading, stop := state.UntilClosing(ctx, st) // the scan can hold the store
+	read, err := sc.finder.settings.Indexes.ReadIndex(reading, id)
+	stop()
+	if a.down = err != nil; a.down {
+		return nil, ctx.Err()
+	}
+	if a.packs == nil || a.bytes > maxPackCatalogBytes {
+		a.packs, a.bytes = make(map[event.PackID]*scannedCatalog), 0
+	}
+	if read != nil {
+		cat, a.bytes = &scannedCatalog{Catalog: read}, a.bytes+read.Size()
+	}
+	a.packs[id] = cat
+	return cat, nil
+}

@@ -1,0 +1,292 @@
+package search
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// scan is the access of one request, or of the indexer, to many runs. It prefers the index. Whatever the index lacks or
+// cannot read, the scan takes from the events. Only one goroutine can use it.
+type scan struct {
+	finder   *Finder
+	pace     *pace
+	catalogs map[*state.IndexSlot]*scannedCatalog // nil: it cannot be read
+	archive  archiveScan
+	counts   projection.CountsDecoder
+}
+
+// scannedCatalog is a catalog that a scan has opened.
+type scannedCatalog struct {
+	*index.Catalog
+	candidates index.Set // of a search; nil before the lookup
+}
+
+// maxScannedCatalogs limits the catalogs of the node whose rows a scan keeps in memory.
+const maxScannedCatalogs = 16
+
+// newScan begins a scan. pace can be nil.
+func (f *Finder) newScan(pace *pace) *scan { return &scan{finder: f, pace: pace} }
+
+// catalogOf returns the catalog of a slot, or nil if there is none that can be read.
+func (sc *scan) catalogOf(slot *state.IndexSlot) *scannedCatalog {
+	cat, known := sc.catalogs[slot]
+	if known || slot.Size() == 0 {
+		return cat
+	}
+	if opened, err := sc.finder.state.Index.Open(slot); err == nil {
+		cat = &scannedCatalog{Catalog: opened}
+	}
+	if sc.catalogs == nil || len(sc.catalogs) == maxScannedCatalogs {
+		sc.catalogs = make(map[*state.IndexSlot]*scannedCatalog)
+	}
+	sc.catalogs[slot] = cat
+	return cat
+}
+
+// foundRun is a run that a scan has reached, through its row or through its head.
+type foundRun struct {
+	sid       stored.StreamID
+	idHash    uint64
+	startedAt event.Time
+	status    event.Status
+	imported  bool            // only without a head
+	head      read.ListedRun  // its Run is nil until [scan.readHead]
+	cat       *scannedCatalog // nil: the node has no row for the run
+	row       int
+}
+
+func (r *foundRun) isImported() bool {
+	if r.head.Run == nil {
+		return r.imported
+	}
+	_, imported := event.ImportOf(r.head.Metadata)
+	return imported
+}
+
+// found returns a listed run with its row.
+func (sc *scan) found(r read.ListedRun) *foundRun {
+	f := &foundRun{sid: r.SID, idHash: read.IDHash(r.ID), startedAt: r.StartedAt, status: r.Status, head: r}
+	if !r.Ended() {
+		return f
+	}
+	if cat := sc.catalogOf(sc.finder.state.Index.At(event.SID(r.SID))); cat != nil {
+		if row, ok := findRow(cat.Catalog, r.Run); ok {
+			f.cat, f.row = cat, row
+		}
+	}
+	return f
+}
+
+// readHead sets r.head. It returns false if the run was deleted a moment ago.
+func (sc *scan) readHead(r *foundRun) (exists bool, err error) {
+	if r.head.Run == nil {
+		r.head, err = read.ListedBySID(sc.finder.state, r.sid)
+	}
+	return r.head.Run != nil, err
+}
+
+// foundSequence is a sequence of runs. Each is valid until the next one. It ends after an error.
+type foundSequence = iter.Seq2[*foundRun, error]
+
+// runs is [readableRuns] with the rows of the runs. If no run is left out because of its ids or its metadata, it reads the
+// rows instead of the heads, which is many times faster.
+func (sc *scan) runs(ctx context.Context, may *event.Readable, f *event.RunFilter, after stored.StreamID) foundSequence {
+	return func(yield func(*foundRun, error) bool) {
+		w := rowWalk{scan: sc, may: may, filter: f, yield: yield}
+		if !slices.Contains(may.Prefixes, "") || f.Prefix != "" || f.ThreadID != "" || f.Agent != "" || !f.Metadata.IsZero() || f.Status == event.StatusRunning {
+			w.heads(ctx, after, event.SID{})
+			return
+		}
+		for last := previousSID(event.SID(after)); last != (event.SID{}); {
+			slot := sc.finder.state.Index.At(last)
+			if !w.slot(ctx, slot, last) {
+				return
+			}
+			last = slot.After
+		}
+	}
+}
+
+// rowWalk is the state of [scan.runs]. Its methods return false if the sequence has ended.
+type rowWalk struct {
+	*scan
+	may    *event.Readable
+	filter *event.RunFilter
+	yield  func(*foundRun, error) bool
+}
+
+// heads yields the runs between a cursor and a stream id, without both.
+func (w *rowWalk) heads(ctx context.Context, after stored.StreamID, end event.SID) bool {
+	for r, err := range readableRuns(ctx, w.finder.state, w.may, w.filter, after) {
+		if err == nil {
+			err = w.pace.step(ctx)
+		}
+		switch {
+		case err != nil:
+			return w.fail(err)
+		case index.Compare(event.SID(r.SID), end) <= 0:
+			return true
+		case !w.yield(w.found(r), nil):
+			return false
+		}
+	}
+	return true
+}
+
+func (w *rowWalk) fail(err error) bool {
+	w.yield(nil, err)
+	return false
+}
+
+// slot yields the runs of a slot up to a stream id.
+func (w *rowWalk) slot(ctx context.Context, slot *state.IndexSlot, last event.SID) bool {
+	cat := w.catalogOf(slot)
+	if cat == nil {
+		return w.heads(ctx, stored.StreamID(nextSID(last)), slot.After)
+	}
+	defer delete(w.catalogs, slot) // it can have large details
+	p, err := presenceOf(ctx, w.finder.state, slot, cat.Catalog, w.pace)
+	if err == nil {
+		err = w.pace.step(ctx)
+	}
+	if err != nil {
+		return w.fail(err)
+	}
+	others, r := p.Others, new(foundRun)
+	for i := cat.Len() - 1; i >= 0; i-- {
+		row := cat.Row(i)
+		if !p.Live.Has(i) || index.Compare(row.SID, last) > 0 {
+			continue
+		}
+		if len(others) > 0 && !w.others(ctx, &others, row.SID, last) {
+			return false
+		}
+		*r = foundRun{
+			sid: stored.StreamID(row.SID), idHash: row.IDHash, startedAt: row.StartedAt, imported: p.Imported.Has(i),
+			status: stored.Statuses[int(row.Status)%len(stored.Statuses)], cat: cat, row: i,
+		}
+		if w.selects(r) && !w.yield(r, nil) {
+			return false
+		}
+	}
+	return w.others(ctx, &others, slot.After, last)
+}
+
+// others yields the runs without a row that are in a range, and removes all after its beginning from the list.
+func (w *rowWalk) others(ctx context.Context, list *[]stored.StreamID, after, last event.SID) bool {
+	for n := len(*list); n > 0 && index.Compare(event.SID((*list)[n-1]), after) > 0; n-- {
+		sid := (*list)[n-1]
+		if *list = (*list)[:n-1]; index.Compare(event.SID(sid), last) > 0 {
+			continue
+		}
+		head, err := read.ListedBySID(w.finder.state, sid)
+		if err == nil {
+			err = w.pace.step(ctx)
+		}
+		if err != nil {
+			return w.fail(err)
+		}
+		if head.Run == nil {
+			continue
+		}
+		if r := w.found(head); w.selects(r) && !w.yield(r, nil) {
+			return false
+		}
+	}
+	return true
+}
+
+func (w *rowWalk) selects(r *foundRun) bool {
+	return w.filter.Status == "" || w.filter.Status == r.status
+}
+
+// tally returns the tally of a run without titles, and its thread. They are valid until the next call. The tally is nil if
+// the run was deleted. The error is errSkipped if the archive does not give the run.
+func (sc *scan) tally(ctx context.Context, r *foundRun) (t *projection.Tally, thread []byte, err error) {
+	cat, row := r.cat, r.row
+	if cat == nil {
+		if cat, row, err = sc.packRow(ctx, r); err != nil {
+			return nil, nil, err
+		}
+	}
+	if cat != nil {
+		if detail, err := cat.Detail(row); err == nil {
+			if t, err := sc.counts.Decode(detail.Counts); err == nil {
+				return t, detail.Thread, nil
+			}
+		}
+	}
+	err = sc.read(ctx, r, func(read *state.RunRead) (err error) {
+		t, err = sc.finder.tallies.tally(ctx, read, sc.pace, false)
+		thread = []byte(read.Run.Thread)
+		return err
+	})
+	return t, thread, err
+}
+
+// A scan needs several times the size of a run as memory. So only few scans read large runs at the same time.
+const (
+	largeRunBytes = 4 << 20
+	maxLargeRuns  = 4
+)
+
+// read calls f with a run, unless it was deleted. The error is errSkipped if the archive does not give the run.
+func (sc *scan) read(ctx context.Context, r *foundRun, f func(*state.RunRead) error) error {
+	if exists, err := sc.readHead(r); !exists {
+		return err
+	}
+	if r.head.Bytes > largeRunBytes {
+		select {
+		case sc.finder.largeRuns <- struct{}{}:
+			defer func() { <-sc.finder.largeRuns }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	read, err := r.head.Read(sc.finder.state)
+	if read == nil {
+		return err
+	}
+	defer read.Release()
+	archived, err := read.Locate()
+	if archived && !sc.archive.spend(len(read.Pointer.Blocks)) {
+		return errSkipped
+	}
+	if err == nil {
+		err = sc.archive.classify(f(read))
+	}
+	if err != nil {
+		return err
+	}
+	return sc.pace.step(ctx)
+}
+
+// pageLimit says when a request has used its time, or its requests to the archive.
+type pageLimit struct {
+	scan     *scan
+	deadline time.Time
+	work     int // since the last look at the clock
+	over     bool
+}
+
+// rowsPerLook is how many rows cost as much as one run that is read. A look at the clock costs more than a row.
+const rowsPerLook = 64
+
+// count notes that the request is done with a run.
+func (l *pageLimit) count(r *foundRun) {
+	if l.work++; r.head.Run != nil || l.work == rowsPerLook {
+		l.work, l.over = 0, time.Now().After(l.deadline)
+	}
+}
+
+// reached is false before the first run, so that each page makes progress.
+func (l *pageLimit) reached() bool { return l.over || l.scan.archive.spent() }

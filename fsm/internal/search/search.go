@@ -1,0 +1,198 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/words"
+)
+
+// Search returns one page of the messages that contain the words of q, in the runs that the caller may read. The newest
+// run comes first. The page ends after [Settings.ScanTime] or after some requests to the archive, but never within a run for
+// these reasons. The answer depends only on runs that the caller may read. If q.Cursor does not come from a search, the
+// error is [event.ErrBadCursor].
+func (f *Finder) Search(ctx context.Context, q event.SearchQuery, may event.Readable) (event.SearchPage, error) {
+	s := search{query: q, may: &may, page: event.SearchPage{Hits: []event.Hit{}}, earlier: make(map[stored.StreamID]*runMatches)}
+	if s.query.Limit = min(q.Limit, event.MaxSearchLimit); q.Limit <= 0 {
+		s.query.Limit = event.DefaultSearchLimit
+	}
+	from, err := parseSearchCursor(q.Cursor)
+	if err != nil {
+		return event.SearchPage{}, err
+	}
+	if s.words, err = words.Parse(q.Words); err != nil {
+		return event.SearchPage{}, fmt.Errorf("fsm: the query %w", err)
+	}
+	s.scan, s.lookup = f.newScan(f.pacer.begin()), index.NewQuery(s.words.Terms())
+	defer s.pace.end()
+	s.words.Pause = func() bool { return s.pace.step(ctx) == nil }
+	err = s.run(ctx, from, time.Now().Add(f.settings.ScanTime))
+	return s.page, f.state.NoteDamage(err)
+}
+
+// search is one request.
+type search struct {
+	*scan
+	query   event.SearchQuery
+	words   *words.Query
+	lookup  *index.Query
+	may     *event.Readable
+	earlier map[stored.StreamID]*runMatches // runs that were read to recognise repeated messages
+	kept    int                             // the number of matches in earlier
+	page    event.SearchPage
+}
+
+func (s *search) run(ctx context.Context, from *searchCursor, deadline time.Time) error {
+	q, limit := &s.query, pageLimit{scan: s.scan, deadline: deadline}
+	after, err := s.start(ctx, from)
+	if err != nil {
+		return err
+	}
+	for r, err := range s.runs(ctx, s.may, &q.RunFilter, after) {
+		if err != nil || q.Since != nil && r.startedAt < *q.Since { // log time never goes back
+			return err
+		}
+		if q.Until != nil && r.startedAt >= *q.Until {
+			continue
+		}
+		at := searchCursor{started: r.startedAt, run: r.idHash}
+		if from != nil && from.run == at.run {
+			at = *from
+		}
+		if len(s.page.Hits) == q.Limit || limit.reached() {
+			s.page.Cursor = at.String()
+			return nil
+		}
+		switch err := s.take(ctx, r, at); {
+		case errors.Is(err, errSkipped):
+			s.page.ArchivedRuns++
+		case err != nil:
+			return err
+		case at.passed == 0:
+			s.page.ScannedRuns++
+		}
+		if s.page.Cursor != "" {
+			return nil
+		}
+		limit.count(r)
+	}
+	return nil
+}
+
+// take adds the hits of a run to the page. It sets the cursor if some of them do not fit.
+func (s *search) take(ctx context.Context, r *foundRun, at searchCursor) error {
+	if may, err := s.mayMatch(ctx, r, false); !may {
+		return err
+	}
+	if s.query.Tool != "" {
+		if tally, _, err := s.tally(ctx, r); tally == nil || !tally.Called(s.query.Tool) {
+			return err
+		}
+	}
+	found, err := s.matchesOf(ctx, r)
+	if err != nil || len(found.messages) <= at.passed {
+		return err
+	}
+	rest := found.messages[at.passed:]
+	repeated, err := s.repeated(ctx, r.head.Run, rest)
+	if err != nil {
+		return err
+	}
+	for i, m := range rest {
+		if repeated[i] {
+			continue
+		}
+		if len(s.page.Hits) == s.query.Limit {
+			at.passed += i
+			s.page.Cursor = at.String()
+			break
+		}
+		s.page.Hits = append(s.page.Hits, event.Hit{
+			RunID: r.head.ID, ThreadID: r.head.Thread, MessageID: m.id, Role: m.role, Offset: m.offset, Snippet: m.match.Snippet(),
+		})
+	}
+	return nil
+}
+
+// mayMatch reports whether a run must be read: it is a candidate, or the index does not have its words. With withdrawals, a
+// run that has withdrawn something must be read, too.
+func (s *search) mayMatch(ctx context.Context, r *foundRun, withdrawals bool) (may bool, err error) {
+	cat, i := r.cat, r.row
+	if cat == nil || cat.Row(i).Listing == index.InPack {
+		if cat, i, err = s.packRow(ctx, r); cat == nil {
+			return err == nil, err
+		}
+	}
+	if row := cat.Row(i); row.Listing != index.Listed || withdrawals && row.Withdraws {
+		return true, nil
+	}
+	if cat.candidates == nil {
+		cat.candidates, err = cat.Candidates(s.lookup, func() error { return s.pace.step(ctx) })
+		if err != nil {
+			cat.candidates = index.FullSet(cat.Len())
+		}
+		if err := ctx.Err(); err != nil {
+			return false, err
+		}
+	}
+	return cat.candidates.Has(i), nil
+}
+
+// runMatches are the messages of a run that contain the words.
+type runMatches struct {
+	messages  []messageMatch
+	withdrawn projection.Withdrawn
+}
+
+type messageMatch struct {
+	id, role string
+	offset   event.Offset
+	source   projection.Source
+	text     uint64 // the hash of role and texts
+	match    words.Match
+}
+
+// noMatches is shared by the many runs without a match.
+var noMatches = new(runMatches)
+
+// matchesOf reads a run.
+func (s *search) matchesOf(ctx context.Context, r *foundRun) (*runMatches, error) {
+	if known := s.earlier[r.sid]; known != nil && len(known.messages) == 0 {
+		return known, nil
+	}
+	found := noMatches
+	err := s.read(ctx, r, func(read *state.RunRead) error {
+		matches, err := s.match(ctx, read)
+		found = cmp.Or(matches, found)
+		return err
+	})
+	return found, err
+}
+
+func (s *search) match(ctx context.Context, read *state.RunRead) (*runMatches, error) {
+	reading := projection.NewReading(uint64(read.Run.Ordinal) + 1)
+	if err := feed(ctx, read, 0, s.pace, reading.Apply); err != nil {
+		return nil, err
+	}
+	var messages []messageMatch
+	for m := range reading.Messages() {
+		if match, ok := s.words.Find(m.Texts); ok {
+			messages = append(messages, messageMatch{m.ID, m.Role, m.Offset, m.Source, m.Hash(), match})
+		}
+		if err := cmp.Or(ctx.Err(), s.pace.step(ctx)); err != nil {
+			return nil, err
+		}
+	}
+	if len(messages) == 0 && len(reading.Withdrawn()) == 0 {
+		return noMatches, nil
+	}
+	return &runMatches{messages: messages, withdrawn: reading.Withdrawn()}, nil
+}

@@ -1,0 +1,152 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/projection"
+)
+
+// Stats computes the statistics of the selected runs that the caller may read. It begins with the newest run, and stops
+// after [Settings.ScanTime] or after some requests to the archive. It never stops between two runs that started in the same
+// millisecond. So a request with the answer's Since as its Until continues exactly there.
+func (f *Finder) Stats(ctx context.Context, filter event.RunFilter, may event.Readable) (event.Stats, error) {
+	c := counting{scan: f.newScan(f.pacer.begin()), filter: &filter, may: &may, sum: projection.NewStatistics()}
+	defer c.pace.end()
+	if filter.Status != "" || filter.Until != nil || filter.Prefix != "" || filter.Agent != "" || !filter.Metadata.IsZero() {
+		c.followed = make(map[event.ThreadID]event.Ordinal)
+	}
+	reached, err := c.run(ctx, time.Now().Add(f.settings.ScanTime))
+	stats := c.sum.Stats()
+	stats.ArchivedRuns, stats.Complete, stats.Waits = c.archived, reached == nil, c.waits
+	if since := cmp.Or(reached, filter.Since); since != nil {
+		stats.Since = *since
+	}
+	return stats, f.state.NoteDamage(err)
+}
+
+// counting is one request for statistics.
+type counting struct {
+	*scan
+	filter   *event.RunFilter
+	sum      *projection.Statistics
+	archived uint64
+	waits    map[event.WaitReason]uint64
+	may      *event.Readable
+	// followed has for each thread the oldest run whose later runs were read for results. It is nil if the filter
+	// selects all later runs anyway.
+	followed map[event.ThreadID]event.Ordinal
+}
+
+// run counts the runs. If the time is not enough for all, it returns when the oldest counted run started.
+func (c *counting) run(ctx context.Context, deadline time.Time) (reached *event.Time, err error) {
+	after, err := untilCursor(c.finder.state, c.filter.Until)
+	if err != nil {
+		return nil, err
+	}
+	limit, oldest := pageLimit{scan: c.scan, deadline: deadline}, event.Time(0)
+	for r, err := range c.runs(ctx, c.may, c.filter, after) {
+		switch {
+		case err != nil || c.filter.Since != nil && r.startedAt < *c.filter.Since: // log time never goes back
+			return nil, err
+		case c.filter.Until != nil && r.startedAt >= *c.filter.Until:
+			continue
+		case limit.reached() && r.startedAt < oldest:
+			return &oldest, nil
+		}
+		oldest = r.startedAt
+		if r.head.Run == nil {
+			_ = r.cat.ReadDetails() // after an error, each row is tried alone
+		}
+		if err := c.add(ctx, r); errors.Is(err, errSkipped) {
+			c.archived++
+		} else if err != nil {
+			return nil, err
+		}
+		limit.count(r)
+	}
+	return nil, nil
+}
+
+func (c *counting) add(ctx context.Context, r *foundRun) error {
+	tally, threadID, err := c.tally(ctx, r)
+	if tally == nil {
+		return err
+	}
+	var thread event.ThreadID
+	if tally.Waits() || len(tally.Late) > 0 {
+		thread = event.ThreadID(threadID)
+	}
+	if c.filter.Tool == "" || tally.Called(c.filter.Tool) {
+		if c.followed != nil && tally.Waits() {
+			tally = tally.Clone() // follow reads other tallies
+			if err := c.follow(ctx, r); err != nil {
+				return err
+			}
+		}
+		c.sum.Add(tally, thread, r.status, r.isImported())
+		c.countWait(r)
+	}
+	if c.followed == nil {
+		c.sum.AddLateResults(tally, thread)
+	}
+	return nil
+}
+
+func (c *counting) countWait(r *foundRun) {
+	if r.status != event.StatusRunning {
+		return
+	}
+	if reason := c.finder.state.WaitOf(r.sid); reason != "" {
+		if c.waits == nil {
+			c.waits = make(map[event.WaitReason]uint64)
+		}
+		c.waits[reason]++
+	}
+}
+
+// runsAfterCall is in how many later runs statistics with a filter look for the result of a call. It is nearly always
+// in the next one.
+const runsAfterCall = 10
+
+// follow notes the late results of the runs after r in its thread. It ignores the filter, because a call has failed
+// whichever run says so.
+func (c *counting) follow(ctx context.Context, run *foundRun) error {
+	if exists, err := c.readHead(run); !exists {
+		return err
+	}
+	r := run.head
+	last, followed := c.followed[r.Thread]
+	c.followed[r.Thread] = r.Ordinal
+	var later []*projection.Tally
+	for next, err := range read.ListRuns(ctx, c.finder.state, event.RunQuery{ThreadID: r.Thread, Ascending: true}, r.SID, nil) {
+		if err == nil {
+			err = c.pace.step(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		if len(later) == runsAfterCall || followed && next.Ordinal > last {
+			break
+		}
+		if !readable(next, c.may) {
+			continue
+		}
+		tally, _, err := c.tally(ctx, c.found(next))
+		if err != nil && !errors.Is(err, errSkipped) {
+			return err
+		}
+		if tally != nil {
+			later = append(later, tally.Clone())
+		}
+	}
+	for _, tally := range slices.Backward(later) {
+		c.sum.AddLateResults(tally, r.Thread)
+	}
+	return nil
+}

@@ -1,0 +1,28 @@
+package search
+
+import (
+	"fmt"
+
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// mayBeArchived reports whether it is worth looking for the run's pointer.
+func mayBeArchived(s *state.RunRead) bool { return s.ArchiveAccess.State != nil && s.Run.Ended() }
+
+// archivedSummary returns the summary in a run's pointer, or nil if the run is not archived.
+func archivedSummary(s *state.RunRead) (*projection.RunSummary, error) {
+	if !mayBeArchived(s) {
+		return nil, nil
+	}
+	pointer, err := stored.GetPointer(s.Txn, s.SID)
+	if pointer == nil {
+		return nil, err
+	}
+	summary, err := projection.DecodeRunSummary(pointer.Summary)
+	if err != nil {
+		return nil, fmt.Errorf("fsm: summary of the archived run %s: %w", s.SID, err)
+	}
+	return summary, nil
+}

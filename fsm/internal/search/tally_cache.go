@@ -1,0 +1,91 @@
+package search
+
+import (
+	"context"
+	"math"
+	"sync"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+const cachedTallyBytes = 24 << 20
+
+// tallyCache keeps the talliers of open runs, so that lists and statistics read only their new events. Ended runs have rows
+// in the index instead.
+type tallyCache struct {
+	mu    sync.Mutex
+	runs  *simplelru.LRU[stored.StreamID, talliedRun]
+	bytes int
+}
+
+// talliedRun is the tally of a run's events before tail.
+type talliedRun struct {
+	tail    event.Offset
+	tally   *projection.Tally   // never changed
+	tallier *projection.Tallier // continues at tail
+	bytes   int
+}
+
+func newTallyCache() *tallyCache {
+	c := new(tallyCache)
+	c.runs, _ = simplelru.NewLRU(math.MaxInt32, func(_ stored.StreamID, r talliedRun) { c.bytes -= r.bytes }) // the size is valid
+	return c
+}
+
+// tally returns the tally of a run. It reads only the events that the cache has not seen.
+func (c *tallyCache) tally(ctx context.Context, s *state.RunRead, p *pace, titles bool) (*projection.Tally, error) {
+	known := c.take(s.SID, s.Tail)
+	switch {
+	case known.tally != nil && known.tally.Untitled && titles:
+		known = talliedRun{}
+	case known.tally != nil && known.tail == s.Tail:
+		return known.tally, nil
+	}
+	if known.tallier == nil {
+		begin := projection.NewUntitledTallier
+		if titles {
+			begin = projection.NewTallier
+		}
+		known.tallier = begin()
+	}
+	if err := feed(ctx, s, known.tail, p, known.tallier.Apply); err != nil {
+		return nil, err
+	}
+	if known.tail, known.tally = s.Tail, known.tallier.Tally(); !s.Run.Ended() {
+		c.put(s.SID, known)
+	}
+	return known.tally, nil
+}
+
+// take returns what is known about a run up to tail, or the zero value. If the entry ends before tail, take removes it.
+// The caller then owns its tallier.
+func (c *tallyCache) take(run stored.StreamID, tail event.Offset) talliedRun {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	known, _ := c.runs.Get(run)
+	switch {
+	case known.tail > tail:
+		return talliedRun{}
+	case known.tail < tail:
+		c.runs.Remove(run)
+	}
+	return known
+}
+
+func (c *tallyCache) put(run stored.StreamID, r talliedRun) {
+	if r.bytes = r.tally.Size() + r.tallier.Size(); r.bytes > cachedTallyBytes/4 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.runs.Remove(run)
+	c.runs.Add(run, r)
+	for c.bytes += r.bytes; c.bytes > cachedTallyBytes; {
+		c.runs.RemoveOldest()
+	}
+}

@@ -1,0 +1,83 @@
+package state
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// AccessKeys are all access keys. Apply replaces keys and never changes one.
+type AccessKeys struct {
+	mu      sync.RWMutex
+	byID    map[event.KeyID]*event.Key
+	changed uint64 // the last log entry that changed them. After the start or a restore, it can be a later one
+}
+
+// ChangedAt returns the index of the last entry that changed a key, or of a later one.
+func (s *AccessKeys) ChangedAt() uint64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.changed
+}
+
+// Find returns a key, or nil. The caller must not change it.
+func (s *AccessKeys) Find(id event.KeyID) *event.Key {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.byID[id]
+}
+
+// All returns all keys in the order of their ids. The caller must not change them.
+func (s *AccessKeys) All() []*event.Key {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.SortedFunc(maps.Values(s.byID), func(a, b *event.Key) int { return strings.Compare(string(a.ID), string(b.ID)) })
+}
+
+// Set adds or replaces a key. index is that of the log entry.
+func (s *AccessKeys) Set(k *event.Key, index uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.byID[k.ID], s.changed = k, index
+}
+
+// Remove removes a key. index is that of the log entry.
+func (s *AccessKeys) Remove(id event.KeyID, index uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.byID, id)
+	s.changed = index
+}
+
+// replace replaces all keys by those of a state that includes the log up to index.
+func (s *AccessKeys) replace(all map[event.KeyID]*event.Key, index uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.byID, s.changed = all, index
+}
+
+// Count returns the number of keys that match.
+func (s *AccessKeys) Count(matches func(*event.Key) bool) (n int) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, k := range s.byID {
+		if matches(k) {
+			n++
+		}
+	}
+	return n
+}
+
+// ScheduleExpiry returns when the key of a schedule or the creator of that key expires, or 0.
+func ScheduleExpiry(keys *AccessKeys, s *stored.Schedule) (end event.Time) {
+	for k := keys.Find(s.Owner.Key); k != nil; k = keys.Find(k.Creator) {
+		if k.ExpiresAt != nil && (end == 0 || *k.ExpiresAt < end) {
+			end = *k.ExpiresAt
+		}
+	}
+	return end
+}

@@ -1,0 +1,97 @@
+package state
+
+import (
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+const (
+	cachedRuns      = 16 << 10
+	cachedProducers = cachedRuns // runs whose producers are in memory
+	cachedUsedIDs   = 2 << 20    // ids of all runs, about 21 bytes each
+	cachedUsedRuns  = 64 << 10   // open runs whose used ids are in memory
+
+	CachedThreads    = 16 << 10
+	cachedPlaces     = 4 << 10
+	cachedInterrupts = 1 << 10 // threads whose interrupts are in memory
+)
+
+// Cache contains flushed state that is also in Badger. If something is removed from the cache, it is read again. The
+// cache never influences what Apply decides.
+type Cache struct {
+	names *lru.Cache[event.RunID, stored.NameEntry] // zero: no run ever had the id
+	runs  *lru.Cache[stored.StreamID, *stored.Run]  // never changed after they are added
+
+	streamNames *lru.Cache[event.StreamName, stored.NameEntry]
+	streams     *lru.Cache[stored.StreamID, *stored.Stream] // never changed after they are added
+	Threads     *lru.Cache[event.ThreadID, stored.ThreadHead]
+	places      *lru.Cache[stored.Place, stored.Placed]
+
+	Transcripts *ThreadTranscripts
+
+	// Only the FSM goroutine uses these. Each set is complete and includes the overlays.
+	used      *simplelru.LRU[stored.StreamID, *stored.HashSet[event.IDHash]]
+	usedIDs   int
+	producers *simplelru.LRU[stored.StreamID, map[event.ProducerID]*stored.Producer]
+
+	interrupts *simplelru.LRU[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt]
+}
+
+func newCache() *Cache {
+	c := &Cache{
+		names: must(lru.New[event.RunID, stored.NameEntry](cachedRuns)),
+		runs:  must(lru.New[stored.StreamID, *stored.Run](cachedRuns)),
+
+		streamNames: must(lru.New[event.StreamName, stored.NameEntry](cachedRuns)),
+		streams:     must(lru.New[stored.StreamID, *stored.Stream](cachedRuns)),
+		Threads:     must(lru.New[event.ThreadID, stored.ThreadHead](CachedThreads)),
+		places:      must(lru.New[stored.Place, stored.Placed](cachedPlaces)),
+		Transcripts: newThreadTranscripts(),
+	}
+	c.used = must(simplelru.NewLRU(cachedUsedRuns, func(_ stored.StreamID, ids *stored.HashSet[event.IDHash]) { c.usedIDs -= ids.Len() }))
+	c.producers = must(simplelru.NewLRU[stored.StreamID, map[event.ProducerID]*stored.Producer](cachedProducers, nil))
+	c.interrupts = must(simplelru.NewLRU[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt](cachedInterrupts, nil))
+	return c
+}
+
+// must is for constructors that fail only if the size is not positive.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// keepUsed keeps the ids of s in memory. If there is no space, it removes the sets that were not used for the longest
+// time.
+func (c *Cache) keepUsed(s stored.StreamID, ids *stored.HashSet[event.IDHash]) {
+	c.used.Add(s, ids)
+	c.usedIDs += ids.Len()
+	for c.usedIDs > cachedUsedIDs && c.used.Len() > 1 {
+		c.used.RemoveOldest()
+	}
+}
+
+// CountUsed notes that n ids were added to a set that is in memory.
+func (c *Cache) CountUsed(n int) { c.usedIDs += n }
+
+// ForgetUsed removes the used ids of a run.
+func (c *Cache) ForgetUsed(s stored.StreamID) { c.used.Remove(s) }
+
+// ForgetRun removes all data of a deleted run.
+func (c *Cache) ForgetRun(id event.RunID, s stored.StreamID) {
+	c.names.Remove(id)
+	c.runs.Remove(s)
+	c.used.Remove(s)
+	c.producers.Remove(s)
+}
+
+// ForgetStream removes all data of a deleted stream.
+func (c *Cache) ForgetStream(s *stored.Stream) {
+	c.streamNames.Remove(s.Name)
+	c.streams.Remove(s.SID)
+	c.producers.Remove(s.SID)
+}

@@ -1,0 +1,86 @@
+package state
+
+import (
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// FindCall returns the run that decides the call with that thread. This is the child or, after a question, the run that
+// answers it, or the retry of such a run. If that run is deleted or was never created, the call has ended without a run. Apply
+// and readers use it, so that they agree.
+func FindCall(s *State, thread event.ThreadID) (r *stored.Run, ended bool, err error) {
+	r, err = s.FindRun(event.RunID(thread))
+	switch {
+	case errors.Is(err, event.ErrRunNotFound), errors.Is(err, event.ErrRunDeleted):
+		return nil, true, nil
+	case err != nil:
+		return nil, false, err
+	case r.Thread != thread || r.Dispatch.OrZero().Caller == "": // somebody has chosen the same id
+		return nil, true, nil
+	}
+	for {
+		if r.Status == event.StatusWaiting {
+			if r, ended, err = findAnswerer(s, r); r == nil || err != nil {
+				return r, ended, err
+			}
+		}
+		if GivesBackAnswers(r) && s.Roster.Load().Level >= event.LevelEndings { // its question can have got another answer
+			next, _, err := findAnswerer(s, r)
+			if next == nil || err != nil {
+				return nil, true, err
+			}
+			if next.SID != r.SID {
+				r = next
+				continue
+			}
+		}
+		if !r.Failed() {
+			return r, r.Ended() && (r.Status != event.StatusWaiting || r.Dispatch.Stop != event.StopNone), nil
+		}
+		next, _, err := FindNext(s, r)
+		if next == nil || !next.Retries(r) {
+			return r, true, err
+		}
+		r = next
+	}
+}
+
+// findAnswerer is FindCall for a child that has asked a question.
+func findAnswerer(s *State, r *stored.Run) (_ *stored.Run, ended bool, err error) {
+	t, err := s.FindThread(r.Thread)
+	deleted := false // a run after r is deleted
+	for n := r.Ordinal + 1; n < t.Next && err == nil; n++ {
+		var p stored.Placed
+		if p, err = s.FindPlace(stored.Place{Thread: stored.FingerprintOf(r.Thread), Ordinal: n}); err != nil || p.Gone() {
+			deleted = true
+			continue
+		}
+		var next *stored.Run
+		if next, err = s.RunOf(p.SID); err != nil || next.Dispatch.OrZero().Caller == "" || next.Dispatch.Unheard() {
+			continue
+		}
+		if r, deleted = next, false; r.Status != event.StatusWaiting {
+			return r, r.Ended(), nil
+		}
+	}
+	if deleted && err == nil {
+		if asks, err := s.asks(r, s.LoadInterrupts); !asks { // the deleted run has answered
+			return nil, true, err
+		}
+	}
+	return r, false, err
+}
+
+// CleanedUp reports whether a host has got a deferred child of a run that did not succeed. The results of the run's steps can then
+// describe things that are gone. Apply and readers use it, so that they agree.
+func CleanedUp(s *State, r *stored.Run) bool {
+	cleanups := r.Dispatch.OrZero().Cleanups
+	return cleanups > 0 && cleanups > len(s.OpenRuns.UnstartedCleanups(r.ID))
+}
+
+// GivesBackAnswers reports whether a run has answered interrupts and did not succeed.
+func GivesBackAnswers(r *stored.Run) bool {
+	return r.Answers > 0 && (r.Status == event.StatusFailed || r.Status == event.StatusCancelled || r.Status == event.StatusLost)
+}

@@ -1,0 +1,174 @@
+package state
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// layers contains the places where a lookup searches, the newest first: the changes since the last cut, the changes
+// that the flusher is writing, recently used data, and Badger. A lookup must hold the state's lock, shared or
+// exclusive, until it ends. Otherwise it could replace data that a flush has put into the cache by older data.
+//
+// Every lookup uses this order, also a lookup of many keys, because Badger can already have a part of what the flusher
+// is writing.
+type layers struct {
+	Active *stored.Overlay
+	Frozen *stored.Overlay // nil if everything except Active is flushed
+	Cache  *Cache
+	recent recentChunks
+	Store  *stored.Store // nil after the machine is closed
+
+	// Latest is a view of what Store has below Frozen and Active. All reads of Badger use it.
+	Latest   *stored.View
+	Flushed  uint64           // applied index of Latest
+	names    stored.NameIndex // of Latest; only the flusher changes it
+	applying bool             // Apply has the lock: see fetch
+}
+
+// Overlays returns the overlays, the newest first.
+func (l *layers) Overlays() []*stored.Overlay {
+	if l.Frozen == nil {
+		return []*stored.Overlay{l.Active}
+	}
+	return []*stored.Overlay{l.Active, l.Frozen}
+}
+
+// flushedLog reports whether Badger can have data of the log. For new logs this saves a scan.
+func (l *layers) flushedLog(s stored.StreamID) bool {
+	for _, o := range l.Overlays() {
+		if o.Changed[s]&stored.ChangeCreated != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// Cut freezes the active overlay. The caller must hold the lock exclusively. So a cut is always between two entries.
+func (l *layers) Cut() {
+	l.Frozen = l.Active
+	l.Active = stored.NewOverlay()
+	l.Active.Meta = l.Frozen.Meta
+}
+
+// Drop removes the frozen overlay, which is now in Badger. Data that will probably be read soon goes into the cache.
+// The caller must hold the lock exclusively.
+func (l *layers) Drop() {
+	o := l.Frozen
+	l.Latest.Retire()
+	l.Latest = o.Written
+	for _, key := range o.NewNames {
+		l.names.Add(key)
+	}
+	for id, n := range o.Names {
+		l.Cache.names.Add(id, n)
+	}
+	for s, r := range o.Runs {
+		if r != nil {
+			l.Cache.runs.Add(s, r)
+		} else {
+			l.Cache.runs.Remove(s) // a reader can have added it after the deletion
+		}
+	}
+	for name, n := range o.StreamNames {
+		l.Cache.streamNames.Add(name, n)
+	}
+	for sid, s := range o.Streams {
+		if s != nil {
+			l.Cache.streams.Add(sid, s)
+		} else {
+			l.Cache.streams.Remove(sid)
+		}
+	}
+	for id, t := range o.Threads {
+		l.Cache.Threads.Add(id, t.ThreadHead)
+	}
+	for at, p := range o.Places {
+		l.Cache.places.Add(at, p)
+	}
+	for s, c := range o.Chunks {
+		l.recent.add(s, c)
+	}
+	for s := range o.Doomed {
+		l.recent.remove(s)
+	}
+	for s := range o.DoomedStreams {
+		l.recent.remove(s)
+	}
+	l.Frozen = nil
+	l.Flushed = o.Meta.Index
+}
+
+// ChunksOf returns the chunks of a log that are in memory.
+func (l *layers) ChunksOf(s stored.StreamID) MemoryChunks {
+	m := MemoryChunks{flushed: l.recent.byRun[s].chunks}
+	if l.Frozen != nil {
+		m.frozen = l.Frozen.Chunks[s]
+	}
+	if c := l.Active.Chunks[s]; c != nil {
+		m.active = *c
+	}
+	return m
+}
+
+// View returns a view of Badger's current content. The caller closes it.
+func (l *layers) View() *stored.View { return l.Latest.Hold() }
+
+// MemoryPair returns the value that the overlays have for a key of [stored.Overlay.SetPair].
+func (l *layers) MemoryPair(key []byte) (value []byte, ok bool) {
+	for _, o := range l.Overlays() {
+		if value, ok := o.Pairs[string(key)]; ok {
+			return value, true
+		}
+	}
+	return nil, false
+}
+
+// ProducersOf returns all producers that the log remembers. Only the FSM goroutine can call it.
+func (l *layers) ProducersOf(r *stored.LogHead) (map[event.ProducerID]*stored.Producer, error) {
+	if all, ok := l.Cache.producers.Get(r.SID); ok {
+		return all, nil
+	}
+	all := make(map[event.ProducerID]*stored.Producer)
+	if l.flushedLog(r.SID) {
+		err := stored.ScanProducers(l.Latest.Txn, r.SID, all)
+		if err != nil {
+			return nil, err
+		}
+	}
+	overlays := l.Overlays()
+	for i := len(overlays) - 1; i >= 0; i-- {
+		for id, p := range overlays[i].Producers[r.SID] {
+			if p.Forgotten {
+				delete(all, id)
+			} else {
+				all[id] = p
+			}
+		}
+	}
+	if err := stored.ProveProducers(r, all); err != nil {
+		return nil, err
+	}
+	l.Cache.producers.Add(r.SID, all)
+	return all, nil
+}
+
+// ResetCaches empties the caches. From now on, recent records can have recentBytes. The caller must hold the lock exclusively.
+func (l *layers) ResetCaches(recentBytes int) {
+	l.Cache, l.recent = newCache(), recentChunks{limit: recentBytes}
+}
+
+// BalanceNames splits the long ranges of the index of names. Only the flusher can call it, between two flushes. It reads
+// the disk without the lock.
+func (s *State) BalanceNames() error {
+	s.Mu.RLock()
+	view := s.View()
+	s.Mu.RUnlock()
+	defer view.Close()
+	next, changed, err := s.names.Balanced(view.Txn)
+	if changed {
+		s.Mu.Lock()
+		s.names = next
+		s.Mu.Unlock()
+	}
+	return err
+}

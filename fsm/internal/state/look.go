@@ -1,0 +1,142 @@
+package state
+
+import (
+	"errors"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// unread is the error of a lookup for data that is only in Badger, because a reader must not wait for the disk while it
+// holds the state's lock. [State.Look] then reads the data without the lock and repeats the lookup.
+type unread struct {
+	view *stored.View // from the time of the lookup
+	load func(*badger.Txn) error
+	keep func() // puts the loaded data into the cache
+}
+
+func (*unread) Error() string { return "fsm: not in memory" }
+
+// fetch loads data that is not in memory, and puts it into the cache. Apply waits for this. For readers see [unread].
+func (l *layers) fetch(load func(*badger.Txn) error, keep func()) error {
+	if !l.applying {
+		return &unread{l.View(), load, keep}
+	}
+	err := load(l.Latest.Txn)
+	if err == nil {
+		keep()
+	}
+	return err
+}
+
+// Look calls f under the shared lock, until f finds everything in memory. So the result of f is from one moment.
+// Everything that f does before its last lookup must be repeatable. f must look up only little data: if the cache
+// cannot hold it at the same time, Look never ends.
+func (s *State) Look(f func() error) error {
+	for {
+		err := s.Locked(f)
+		miss, ok := errors.AsType[*unread](err)
+		if !ok {
+			return err
+		}
+		if err := miss.load(miss.view.Txn); err != nil {
+			miss.view.Close()
+			return err
+		}
+		s.Mu.RLock()
+		if s.Latest == miss.view { // otherwise it can be older than data that a flush has put into the cache
+			miss.keep()
+		}
+		s.Mu.RUnlock()
+		miss.view.Close()
+	}
+}
+
+// Locked calls f once under the shared lock, or fails with [ErrClosed]. Lookups need [State.Look].
+func (s *State) Locked(f func() error) error {
+	s.Mu.RLock()
+	defer s.Mu.RUnlock()
+	if s.Store == nil {
+		return ErrClosed
+	}
+	return f()
+}
+
+// RenewView opens a new view of the store after upkeep has changed it. While an old view is open, Badger keeps the data
+// that was removed since. RenewView can wait for the disk. It must not run during a flush, because the new view must
+// have the same names as [layers.names].
+func (s *State) RenewView() {
+	var st *stored.Store
+	if s.Look(func() error { st = s.Store; st.Hold(); return nil }) != nil {
+		return
+	}
+	defer st.Release()
+	v := stored.NewStoreView(st)
+	s.Mu.Lock()
+	if s.Store == st && v.Txn.ReadTs() > s.Latest.Txn.ReadTs() {
+		s.Latest, v = v, s.Latest
+	}
+	s.Mu.Unlock()
+	v.Retire()
+}
+
+// ReadRun opens a run for reading without the lock. The caller releases it.
+func (s *State) ReadRun(id event.RunID) (read *RunRead, err error) {
+	err = s.Look(func() error {
+		r, err := s.FindRun(id)
+		if err == nil {
+			own := *r // the active overlay's copy can change later
+			read = s.OpenRun(&own)
+		}
+		return err
+	})
+	return read, s.NoteDamage(err)
+}
+
+// OpenRun does the same as ReadRun for a run that was already found. r must not change any more. The caller must hold Mu.
+func (s *State) OpenRun(r *stored.Run) *RunRead {
+	return &RunRead{Run: r, LogRead: s.OpenLog(&r.LogHead, s.View())}
+}
+
+// OpenLog returns the current places of a log's records. The caller must hold Mu. Closing the result closes v.
+func (s *State) OpenLog(log *stored.LogHead, v *stored.View) LogRead {
+	return LogRead{LogHead: *log, Chunks: s.ChunksOf(log.SID), View: v, ArchiveAccess: s.ArchiveAccess()}
+}
+
+// ArchiveAccess returns what a new read needs to use the archive. The caller must hold Mu.
+func (s *State) ArchiveAccess() ArchiveAccess {
+	if !s.Archive.Used {
+		return ArchiveAccess{}
+	}
+	return ArchiveAccess{State: s}
+}
+
+// ViewStored calls f with a view of Badger, without the lock.
+func (s *State) ViewStored(f func(*stored.View) error) error {
+	var v *stored.View
+	if err := s.Locked(func() error { v = s.View(); return nil }); err != nil {
+		return err
+	}
+	defer v.Close()
+	return s.NoteDamage(f(v))
+}
+
+// CurrentPair returns the value of a key that overlays have as a pair. It is empty if there is none.
+func (s *State) CurrentPair(key []byte) (value []byte, err error) {
+	var v *stored.View
+	err = s.Locked(func() error {
+		var inMemory bool
+		if value, inMemory = s.MemoryPair(key); !inMemory {
+			v = s.View()
+		}
+		return nil
+	})
+	if v != nil {
+		defer v.Close()
+		value, _, err = badgerdb.LookUp(v.Txn, key)
+	}
+	return value, s.NoteDamage(err)
+}

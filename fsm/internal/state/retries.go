@@ -1,0 +1,97 @@
+package state
+
+import (
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// Sequel is what has happened in a thread after a failed run.
+type Sequel struct {
+	Retry   *stored.Run // of the failed run
+	MovedOn bool        // another turn has begun
+	Waiting *stored.Run // the oldest open run that no host has seen
+	Behind  bool        // the retry of an earlier turn is open
+}
+
+// FindSequel looks at the runs whose turn comes after a failed run. Apply and readers use it, so that they agree.
+func FindSequel(s *State, failed *stored.Run, level event.Level) (after Sequel, err error) {
+	first := failed
+	if level >= event.LevelEndings {
+		if first, err = findFirst(s, failed); err != nil {
+			return after, err
+		}
+	}
+	t, err := s.FindThread(failed.Thread)
+	deleted := false
+	busyUntil := first.EndedAt // a run that began before this time has waited for its turn
+	for n := first.Ordinal + 1; n < t.Next && err == nil && !after.MovedOn; n++ {
+		var r, its *stored.Run
+		if r, err = findAt(s, failed.Thread, n); r == nil || err != nil {
+			deleted = deleted || n > failed.Ordinal
+			continue
+		}
+		switch its, err = findFirst(s, r); {
+		case err != nil, r.Dispatch.OrZero().Turn == event.TurnSkipped:
+			continue
+		case r.Retries(failed) && after.Retry == nil:
+			after.Retry = r
+		case level < event.LevelEndings:
+			after.MovedOn = true
+		case its.Ordinal == first.Ordinal:
+			after.MovedOn = n > failed.Ordinal
+		case its.Ordinal < first.Ordinal:
+			after.Behind = after.Behind || !r.Ended()
+		case !Unseen(r) || r.First() == "" && r.StartedAt >= busyUntil && !r.Dispatch.Unheard():
+			after.MovedOn = true
+		case !r.Ended() && after.Waiting == nil:
+			after.Waiting = r
+		}
+		busyUntil = max(busyUntil, r.EndedAt)
+	}
+	after.MovedOn = after.MovedOn || deleted && after.Retry == nil // a deleted retry can have finished steps
+	return after, err
+}
+
+// Unseen reports whether a run is a plain message that no host has got.
+func Unseen(r *stored.Run) bool {
+	untouched := r.Tail == 1 && !r.Ended() || r.Tail == 2 && (r.Status == event.StatusLost || r.Status == event.StatusCancelled)
+	return untouched && r.Epoch == 0 && r.Answers == 0 && r.Parent == r.RetryOf()
+}
+
+// findFirst returns the run with which a chain of retries began. If that run is deleted, it returns r.
+func findFirst(s *State, r *stored.Run) (*stored.Run, error) {
+	if r.First() == "" {
+		return r, nil
+	}
+	first, err := s.FindRun(r.First())
+	if errors.Is(err, event.ErrRunDeleted) {
+		return r, nil
+	}
+	return first, err
+}
+
+// findAt returns the run at a place of a thread, or nil if it is deleted.
+func findAt(s *State, thread event.ThreadID, n event.Ordinal) (*stored.Run, error) {
+	p, err := s.FindPlace(stored.Place{Thread: stored.FingerprintOf(thread), Ordinal: n})
+	if err != nil || p.Gone() {
+		return nil, err
+	}
+	return s.RunOf(p.SID)
+}
+
+// FindNext returns the run after r in its thread, or nil. Skipped runs do not count. deleted says that it has passed the
+// place of a deleted run.
+func FindNext(s *State, r *stored.Run) (_ *stored.Run, deleted bool, err error) {
+	t, err := s.FindThread(r.Thread)
+	for n := r.Ordinal + 1; n < t.Next && err == nil; n++ {
+		var next *stored.Run
+		if next, err = findAt(s, r.Thread, n); next == nil {
+			deleted = true
+		} else if err == nil && next.Dispatch.OrZero().Turn != event.TurnSkipped {
+			return next, deleted, nil
+		}
+	}
+	return nil, deleted, err
+}

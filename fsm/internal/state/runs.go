@@ -1,0 +1,120 @@
+package state
+
+import (
+	"fmt"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// runLookup finds runs by their names, and the data that belongs to them. Apply and all readers use it, under the lock
+// that [layers] requires.
+type runLookup struct {
+	*layers
+}
+
+// FindRun returns the run with that id. The error is event.ErrRunNotFound if it is proved that there is none,
+// event.ErrRunDeleted, or damage.
+func (l *runLookup) FindRun(id event.RunID) (*stored.Run, error) {
+	n, err := l.FindName(id)
+	if err != nil {
+		return nil, err
+	}
+	if n.Deleted {
+		return nil, n.Gone()
+	}
+	r, err := l.RunOf(n.SID)
+	if err != nil {
+		return nil, err
+	}
+	if r.ID != id {
+		return nil, fmt.Errorf("%w: head %s belongs to another run", stored.ErrDamaged, n.SID)
+	}
+	return r, nil
+}
+
+// FindName returns the entry of a run's id, also for a deleted run.
+func (l *runLookup) FindName(id event.RunID) (stored.NameEntry, error) {
+	for _, o := range l.Overlays() {
+		if n, ok := o.Names[id]; ok {
+			return n, nil
+		}
+	}
+	n, ok := l.Cache.names.Get(id)
+	if !ok {
+		lacks, proof := l.names.Lacks(stored.NameKey(id))
+		if lacks {
+			return stored.NameEntry{}, event.ErrRunNotFound
+		}
+		var err error
+		if n, err = l.fetchName(id, proof); err != nil {
+			return n, err
+		}
+	}
+	if n == (stored.NameEntry{}) {
+		return n, event.ErrRunNotFound
+	}
+	return n, nil
+}
+
+func (l *runLookup) fetchName(id event.RunID, proof stored.NameProof) (stored.NameEntry, error) {
+	var n stored.NameEntry
+	err := l.fetch(func(txn *badger.Txn) (err error) {
+		n, err = stored.FindName(txn, id, proof)
+		return err
+	}, func() { l.Cache.names.Add(id, n) })
+	return n, err
+}
+
+// RunOf returns the run with a stream id. The run must exist.
+func (l *runLookup) RunOf(s stored.StreamID) (*stored.Run, error) {
+	if r, ok := l.MemoryRun(s); ok {
+		if r == nil {
+			return nil, event.ErrRunDeleted
+		}
+		return r, nil
+	}
+	var r *stored.Run
+	err := l.fetch(func(txn *badger.Txn) (err error) {
+		r, err = stored.GetRun(txn, s)
+		return err
+	}, func() { l.Cache.runs.Add(s, r) })
+	return r, err
+}
+
+// MemoryRun is findRun for data in memory only. The run is nil if it was deleted. The second result is false if memory
+// does not know it.
+func (l *runLookup) MemoryRun(s stored.StreamID) (*stored.Run, bool) {
+	for _, o := range l.Overlays() {
+		if r, ok := o.Runs[s]; ok {
+			return r, true
+		}
+	}
+	return l.Cache.runs.Get(s)
+}
+
+// UsedIDs returns all ids that the run has used. Only the FSM goroutine can call it.
+func (l *runLookup) UsedIDs(r *stored.Run) (*stored.HashSet[event.IDHash], error) {
+	if ids, ok := l.Cache.used.Get(r.SID); ok {
+		return ids, nil
+	}
+	ids := new(stored.HashSet[event.IDHash])
+	if l.flushedLog(r.SID) {
+		err := stored.ScanUsed(l.Latest.Txn, r.SID, ids)
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, o := range l.Overlays() {
+		for _, h := range o.Used[r.SID] {
+			ids.Add(h)
+		}
+	}
+	if err := stored.ProveUsed(r, ids); err != nil {
+		return nil, err
+	}
+	l.Cache.keepUsed(r.SID, ids)
+	return ids, nil
+}

@@ -1,0 +1,175 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/index"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// State is the result of the log up to one entry. Apply changes it between two entries. Readers take references at one
+// moment under Mu, and then read without it: see [State.ReadRun] and [State.HoldStore].
+type State struct {
+	// Mu protects the fields below. Apply holds it while it applies one entry. The flusher holds it for a cut and when
+	// it drops a frozen overlay. Readers hold it shared while they take references.
+	Mu      sync.RWMutex
+	Changed sync.Cond // on Mu: the frozen overlay was dropped, or the machine stops
+	Stopped error     // why the machine accepts no more entries
+
+	layers
+	runLookup
+	threadLookup
+	streamLookup
+
+	OpenRuns  stored.OpenRuns
+	Locks     map[event.LockName]*stored.Lock
+	Sources   map[stored.StreamID]uint64 // how many forks read a log
+	Expiries  stored.Expiries
+	Subs      stored.Subscriptions
+	Schedules stored.Schedules
+	Archive   *stored.Archive // changed in place only while the active overlay has it
+	Packs     PackSource      // never changed
+	Tasks     Tasks           // never changed
+
+	Index      *indexDirectory // never changed; Apply only touches its slots
+	AccessKeys *AccessKeys
+	Roster     atomic.Pointer[event.Roster] // written under Mu
+	Agents     atomic.Pointer[event.Agents] // written under Mu
+
+	Deletions atomic.Uint64 // see fsm.Machine.Deletions; Apply never reads it
+
+	hashes    *pastHashes
+	appliedAt time.Time // when the last entry was applied, by this node's clock
+
+	fatalOnce sync.Once
+	onFatal   func(error)
+}
+
+// New returns a state without a store: see [State.Adopt]. packs is nil on a node without an archive. onFatal gets the
+// error of [State.Fatal].
+func New(packs PackSource, indexDir string, onFatal func(error)) *State {
+	if packs == nil {
+		packs = noPacks{}
+	}
+	s := &State{
+		Packs: packs, Index: index.OpenDirectory[SlotNotes](indexDir), Tasks: make(Tasks, maxTasks),
+		AccessKeys: &AccessKeys{byID: map[event.KeyID]*event.Key{}}, onFatal: onFatal,
+	}
+	s.Changed.L = &s.Mu
+	s.runLookup.layers, s.threadLookup.layers, s.streamLookup.layers = &s.layers, &s.layers, &s.layers
+	return s
+}
+
+// Adopt replaces the state by that of a store. res contains the data that was read from it. The caller must hold Mu
+// exclusively.
+func (s *State) Adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
+	s.Latest.Retire()
+	s.layers = layers{Store: st, Latest: stored.NewStoreView(st), Active: stored.NewOverlay(), Flushed: res.Meta.Index}
+	s.ResetCaches(recentBytes)
+	s.Active.Meta = res.Meta
+	s.names = res.Names
+	s.StreamNames = res.StreamNames
+	s.OpenRuns = res.OpenRuns
+	s.Locks = res.Locks
+	s.Sources = res.Sources
+	s.Expiries = res.Expiries
+	s.Subs = res.Subs
+	s.Schedules = res.Schedules
+	s.Archive = res.Archive
+	s.AccessKeys.replace(res.AccessKeys, res.Meta.Index)
+	s.Roster.Store(res.Roster)
+	s.Agents.Store(res.Agents)
+	s.hashes = new(pastHashes)
+	s.hashes.add(res.Meta.Index, res.Meta.StateHash)
+	s.appliedAt = time.Now()
+	if res.Meta.Index > 0 {
+		s.Deletions.Add(1)
+	}
+}
+
+// Change calls apply, which applies one entry, and remembers the new state hash. Meanwhile, lookups wait for the disk. The
+// caller must hold Mu exclusively.
+func (s *State) Change(apply func()) {
+	s.applying = true
+	apply()
+	s.applying = false
+	s.hashes.add(s.Active.Meta.Index, s.Active.Meta.StateHash)
+	s.appliedAt = time.Now() // only for views: see ClocksNow
+}
+
+// Meta returns the counts and clocks after the last entry. The caller must not hold Mu.
+func (s *State) Meta() stored.Meta {
+	s.Mu.RLock()
+	defer s.Mu.RUnlock()
+	return s.Active.Meta
+}
+
+// FlushedIndex returns the applied index of the state in Badger.
+func (s *State) FlushedIndex() uint64 {
+	s.Mu.RLock()
+	defer s.Mu.RUnlock()
+	return s.Flushed
+}
+
+// HoldStore returns the store for a long read. The caller must then call ReleaseLong.
+func (s *State) HoldStore() (*stored.Store, error) {
+	s.Mu.RLock()
+	defer s.Mu.RUnlock()
+	if s.Store == nil {
+		return nil, ErrClosed
+	}
+	s.Store.HoldLong()
+	return s.Store, nil
+}
+
+// ErrClosed is the error of reads and waits after the machine was closed.
+var ErrClosed = fmt.Errorf("fsm: closed")
+
+// StopLocked makes the machine reject all further entries. The caller must hold Mu exclusively.
+func (s *State) StopLocked(err error) {
+	if s.Stopped == nil {
+		s.Stopped = err
+	}
+	s.Changed.Broadcast()
+}
+
+// Fatal stops the machine: it accepts no more entries, and its owner is notified once. It can be called with or without
+// Mu held. Therefore it uses its own goroutines, which end with the process.
+func (s *State) Fatal(err error) {
+	s.fatalOnce.Do(func() {
+		stopped := make(chan struct{})
+		go func() {
+			s.Mu.Lock()
+			s.StopLocked(err)
+			s.Mu.Unlock()
+			close(stopped)
+		}()
+		go func() {
+			select {
+			case <-stopped:
+			case <-time.After(stopTime):
+			}
+			s.onFatal(err)
+		}()
+	})
+}
+
+// stopTime is how long Fatal waits for Mu before it notifies the owner anyway. The holder of Mu may be waiting for the
+// hanging disk, because Badger starts no transaction while another one is being committed.
+const stopTime = time.Second
+
+// NoteDamage stops the machine when err is damage, and returns err.
+func (s *State) NoteDamage(err error) error {
+	if errors.Is(err, stored.ErrDamaged) {
+		s.Fatal(err)
+	}
+	return err
+}
+
+// Level returns the level that all members support.
+func (s *State) Level() event.Level { return s.Roster.Load().Level }

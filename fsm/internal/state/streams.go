@@ -1,0 +1,247 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// streamLookup finds plain streams by their names. Apply and all readers use it, under the lock that [layers] requires.
+type streamLookup struct {
+	*layers
+	StreamNames stored.NameSet
+}
+
+// FindStream returns the stream with that name. The error is event.ErrStreamNotFound if it is proved that there is
+// none, or damage. It does not check whether the stream's time is over.
+func (l *streamLookup) FindStream(name event.StreamName) (*stored.Stream, error) {
+	n, err := l.findStreamName(name)
+	if err != nil {
+		return nil, err
+	}
+	s, err := l.StreamOf(n.SID)
+	if err != nil {
+		return nil, err
+	}
+	if s.Name != name {
+		return nil, fmt.Errorf("%w: head %s belongs to another stream", stored.ErrDamaged, n.SID)
+	}
+	return s, nil
+}
+
+// findStreamName returns the entry of the stream that currently has the name.
+func (l *streamLookup) findStreamName(name event.StreamName) (stored.NameEntry, error) {
+	n, ok := l.memoryStreamName(name)
+	if !ok {
+		if !l.StreamNames.Has(stored.FingerprintOf(name)) {
+			return stored.NameEntry{}, event.ErrStreamNotFound
+		}
+		err := l.fetch(func(txn *badger.Txn) error {
+			value, err := badgerdb.Get(txn, stored.StreamNameKey(name))
+			if err == nil {
+				n, err = stored.DecodeName(value)
+			}
+			return err
+		}, func() { l.Cache.streamNames.Add(name, n) })
+		if err != nil {
+			return stored.NameEntry{}, err
+		}
+	}
+	if n.Deleted {
+		return stored.NameEntry{}, event.ErrStreamNotFound
+	}
+	return n, nil
+}
+
+// memoryStreamName is findStreamName for data in memory only.
+func (l *streamLookup) memoryStreamName(name event.StreamName) (stored.NameEntry, bool) {
+	for _, o := range l.Overlays() {
+		if n, ok := o.StreamNames[name]; ok {
+			return n, true
+		}
+	}
+	return l.Cache.streamNames.Get(name)
+}
+
+// StreamOf returns the stream with a stream id. The stream must exist.
+func (l *streamLookup) StreamOf(sid stored.StreamID) (*stored.Stream, error) {
+	for _, o := range l.Overlays() {
+		if s, ok := o.Streams[sid]; ok {
+			if s == nil {
+				return nil, fmt.Errorf("%w: stream %s was deleted", stored.ErrDamaged, sid)
+			}
+			return s, nil
+		}
+	}
+	if s, ok := l.Cache.streams.Get(sid); ok {
+		return s, nil
+	}
+	var s *stored.Stream
+	err := l.fetch(func(txn *badger.Txn) error {
+		value, err := badgerdb.Get(txn, stored.LogKey(stored.KeyStream, sid))
+		if err == nil {
+			s, err = stored.DecodeStream(value)
+		}
+		return err
+	}, func() { l.Cache.streams.Add(sid, s) })
+	return s, err
+}
+
+// streamRead gives access to a stream's records, as of one moment. They can be in several logs: the stream's own log is
+// the last one, before it come those of its source, of the source's source, and so on.
+type streamRead struct {
+	parts []streamPart // by offset, without gaps
+}
+
+// Close ends the reads of all parts.
+func (p *streamRead) Close() {
+	for i := range p.parts {
+		p.parts[i].Close()
+	}
+}
+
+// Each calls f with the stream's records, beginning at offset from, until f returns false or the tail is reached.
+func (p *streamRead) Each(ctx context.Context, from event.Offset, f func(event.Record) bool) error {
+	more := true
+	take := func(r event.Record) bool {
+		more = f(r)
+		return more
+	}
+	for i := range p.parts {
+		part := &p.parts[i]
+		if !more || max(from, part.first) >= part.Tail {
+			continue
+		}
+		if err := part.Each(ctx, max(from, part.first), take); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// streamPart is a part of one log: the records from first to the read's tail.
+type streamPart struct {
+	first event.Offset
+	LogRead
+}
+
+// PartsOf returns access to a stream's records, which are in logs. The caller must hold Mu.
+func (s *State) PartsOf(logs []LogRange, of *stored.Stream) streamRead {
+	r := streamRead{parts: make([]streamPart, 0, len(logs))}
+	for i := range logs {
+		log := &logs[i].LogHead
+		if log.SID == of.SID {
+			log = &of.LogHead
+		}
+		part := streamPart{logs[i].first, s.OpenLog(log, s.View())}
+		part.plain = !logs[i].ofRun
+		r.parts = append(r.parts, part)
+	}
+	if logs[0].ofRun { // only the first part can be a run, which can be archived
+		var group []*LogRead
+		for i := range r.parts {
+			group = append(group, &r.parts[i].LogRead)
+		}
+		r.parts[0].group = &group
+	}
+	return r
+}
+
+// LogRange is the part of a log that belongs to a stream: the records from first to its tail.
+type LogRange struct {
+	first event.Offset
+	ofRun bool // the stream is a fork of this run
+	stored.LogHead
+}
+
+// LogsOf returns the logs that a stream reads, in order of offset. They do not have to be from one moment: the offset
+// at which a fork leaves its source never changes, and the source exists as long as the fork.
+func (s *State) LogsOf(of *stored.Stream) (logs []LogRange, err error) {
+	log, b, ofRun := of.LogHead, of.Fork, false
+	for b != nil {
+		logs = append(logs, LogRange{b.At, ofRun, log})
+		log, ofRun = stored.LogHead{SID: b.SID, Tail: b.At}, b.OfRun
+		if b, err = s.forkOf(b); err != nil {
+			return nil, err
+		}
+		// If the source branched off after this offset, none of its own records are read.
+		for b != nil && b.At >= log.Tail {
+			log.SID, ofRun = b.SID, b.OfRun
+			if b, err = s.forkOf(b); err != nil {
+				return nil, err
+			}
+		}
+	}
+	logs = append(logs, LogRange{0, ofRun, log})
+	slices.Reverse(logs)
+	return logs, nil
+}
+
+// forkOf returns where the source of a fork left its own source, or nil if the source is not a fork.
+func (s *State) forkOf(b *stored.Branch) (from *stored.Branch, err error) {
+	if b.OfRun {
+		return nil, nil
+	}
+	err = s.Look(func() error {
+		source, err := s.StreamOf(b.SID)
+		if err == nil {
+			from = source.Fork
+		}
+		return err
+	})
+	return from, err
+}
+
+// ReadableStream is findStream for readers: it fails if the stream is deleted or its time is over. The caller must hold Mu.
+func (s *State) ReadableStream(name event.StreamName) (*stored.Stream, error) {
+	stream, err := s.FindStream(name)
+	switch {
+	case err != nil:
+		return nil, err
+	case stream.Gone:
+		return nil, event.ErrStreamGone
+	case stream.Overdue(s.ClocksNow()):
+		return nil, event.ErrStreamNotFound
+	}
+	return stream, nil
+}
+
+// ReadStream opens a stream and its records for reading without the lock. The caller closes parts.
+func (s *State) ReadStream(name event.StreamName) (stream stored.Stream, parts streamRead, err error) {
+	for {
+		if stream, err = s.copyStream(name); err != nil {
+			return stream, parts, err
+		}
+		logs, chainErr := s.LogsOf(&stream)
+		there := false
+		err = s.Look(func() error {
+			now, err := s.ReadableStream(name)
+			if there = err == nil && now.SID == stream.SID; there && chainErr == nil {
+				stream = *now
+				parts = s.PartsOf(logs, &stream)
+			}
+			return err
+		})
+		if err != nil || there {
+			return stream, parts, errors.Join(err, chainErr)
+		}
+	}
+}
+
+func (s *State) copyStream(name event.StreamName) (own stored.Stream, err error) {
+	err = s.Look(func() error {
+		stream, err := s.ReadableStream(name)
+		if err == nil {
+			own = *stream // the active overlay's copy can change later
+		}
+		return err
+	})
+	return own, err
+}

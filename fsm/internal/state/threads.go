@@ -1,0 +1,132 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// threadLookup finds the data of threads: their heads, the places of their runs, and interrupts. Apply and all readers
+// use it, under the lock that [layers] requires.
+type threadLookup struct {
+	*layers
+}
+
+// FindThread returns a thread's head. If the thread never had a run, this is the zero head.
+func (l *threadLookup) FindThread(id event.ThreadID) (stored.ThreadHead, error) {
+	if t, ok := l.MemoryThread(id); ok {
+		return t, nil
+	}
+	fp := stored.FingerprintOf(id)
+	lacks, proof := l.names.Lacks(stored.ThreadHeadKey(fp))
+	if lacks {
+		return stored.ThreadHead{}, nil
+	}
+	var t stored.ThreadHead
+	err := l.fetch(func(txn *badger.Txn) (err error) {
+		t, err = stored.FindThreadHead(txn, fp, proof)
+		return err
+	}, func() { l.Cache.Threads.Add(id, t) })
+	return t, err
+}
+
+// MemoryThread is FindThread for data in memory only.
+func (l *threadLookup) MemoryThread(id event.ThreadID) (t stored.ThreadHead, ok bool) {
+	for _, o := range l.Overlays() {
+		if t := o.Threads[id]; t != nil {
+			return t.ThreadHead, true
+		}
+	}
+	return l.Cache.Threads.Get(id)
+}
+
+// FindPlace returns what is at a place of the thread. The place must have been used.
+func (l *threadLookup) FindPlace(at stored.Place) (p stored.Placed, err error) {
+	for _, o := range l.Overlays() {
+		if p, ok := o.Places[at]; ok {
+			return p, nil
+		}
+	}
+	if p, ok := l.Cache.places.Get(at); ok {
+		return p, nil
+	}
+	err = l.fetch(func(txn *badger.Txn) (err error) {
+		p, err = stored.GetPlace(txn, at)
+		return err
+	}, func() { l.Cache.places.Add(at, p) })
+	return p, err
+}
+
+// InterruptsOf returns all interrupts that a thread remembers, by the hash of their ids. It checks their number against
+// the thread's count. Only the FSM goroutine can call it. A caller that changes the result must also change the
+// overlay.
+func (l *threadLookup) InterruptsOf(t *stored.ThreadHead, id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
+	if all, ok := l.Cache.interrupts.Get(id); ok {
+		return all, nil
+	}
+	all, err := l.LoadInterrupts(t, id)
+	if err == nil {
+		l.Cache.interrupts.Add(id, all)
+	}
+	return all, err
+}
+
+// LoadInterrupts is interruptsOf for any goroutine. The result belongs to the caller.
+func (l *threadLookup) LoadInterrupts(t *stored.ThreadHead, id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
+	all := make(map[stored.Fingerprint]*stored.Interrupt)
+	if t.Interrupts > 0 {
+		thread := stored.FingerprintOf(id)
+		err := stored.ScanInterrupts(l.Latest.Txn, thread, all)
+		if err != nil {
+			return nil, err
+		}
+		overlays := l.Overlays()
+		for n := len(overlays) - 1; n >= 0; n-- {
+			overlays[n].InterruptsOf(thread, all)
+		}
+	}
+	return all, stored.ProveInterrupts(t, all)
+}
+
+// ReadPlace opens the run at a place of a thread. The caller releases it. If the run was deleted, ReadPlace returns
+// what is left of it. Both results are nil if no run has been created there yet.
+func (s *State) ReadPlace(id event.ThreadID, n event.Ordinal) (read *RunRead, left *stored.Placed, err error) {
+	err = s.Look(func() error {
+		t, err := s.FindThread(id)
+		if err != nil || n >= t.Next {
+			return err
+		}
+		p, err := s.FindPlace(stored.Place{Thread: stored.FingerprintOf(id), Ordinal: n})
+		if err != nil {
+			return err
+		}
+		if p.Gone() {
+			left = &p
+			return nil
+		}
+		r, err := s.RunOf(p.SID)
+		if err == nil {
+			own := *r // the active overlay's copy can change later
+			read = s.OpenRun(&own)
+		}
+		return err
+	})
+	return read, left, err
+}
+
+// CompareInterrupts puts the newest run first, and keeps the order in which one run has asked.
+func CompareInterrupts(a, b *stored.Interrupt) int {
+	return cmp.Or(slices.Compare(b.AskedBy[:], a.AskedBy[:]), cmp.Compare(a.Index, b.Index))
+}
+
+// StatusAt returns the status that readers see.
+func StatusAt(i *stored.Interrupt, now event.Time) event.InterruptStatus {
+	if i.Status == event.InterruptPending && i.Terms.Expired(now) {
+		return event.InterruptExpired
+	}
+	return i.Status
+}

@@ -1,0 +1,71 @@
+package arch
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const rulesFolder = "fsm/internal/rules"
+
+// impurePackages give other results on another node. So do the packages below them.
+var impurePackages = []string{"time", "os", "math/rand", "crypto/rand", "hash/maphash", "net", "runtime", "syscall", module + "internal/sleep"}
+
+// impureMethods are those of the state that read this node's clock or the archive.
+var impureMethods = []string{"Clock", "ClockLocked", "ClocksNow", "ReadBlocks"}
+
+// TestRules: the rules of Apply are pure, they export one function, and only fsm imports them.
+func TestRules(t *testing.T) {
+	t.Parallel()
+	var exported []string
+	eachFile(t, func(folder, path string) error {
+		if !strings.HasPrefix(folder, "fsm/") { // the compiler keeps out the packages outside of fsm
+			return nil
+		}
+		f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		switch {
+		case folder != rulesFolder && imports(f, module+rulesFolder):
+			t.Errorf("%s imports the rules, and only fsm may", path)
+		case folder == rulesFolder && !strings.HasSuffix(path, "_test.go"):
+			checkPure(t, path, f)
+			for _, d := range f.Decls {
+				if fn, ok := d.(*ast.FuncDecl); ok && fn.Name.IsExported() {
+					exported = append(exported, fn.Name.Name)
+				}
+			}
+		}
+		return nil
+	})
+	if !slices.Equal(exported, []string{"Apply"}) {
+		t.Errorf("the rules export the functions %v, want only Apply", exported)
+	}
+}
+
+func checkPure(t *testing.T, path string, f *ast.File) {
+	t.Helper()
+	for _, pkg := range impurePackages {
+		if imports(f, pkg) {
+			t.Errorf("%s imports %s: put the value into the command", path, pkg)
+		}
+	}
+	for n := range ast.Preorder(f) {
+		if call, ok := n.(*ast.CallExpr); ok {
+			if method, ok := call.Fun.(*ast.SelectorExpr); ok && slices.Contains(impureMethods, method.Sel.Name) {
+				t.Errorf("%s calls %s, whose result differs between nodes", path, method.Sel.Name)
+			}
+		}
+	}
+}
+
+// imports reports whether a file imports a package, or one below it.
+func imports(f *ast.File, pkg string) bool {
+	return slices.ContainsFunc(f.Imports, func(spec *ast.ImportSpec) bool {
+		return strings.HasPrefix(strings.Trim(spec.Path.Value, `"`)+"/", pkg+"/")
+	})
+}
