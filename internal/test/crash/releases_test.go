@@ -1,0 +1,59 @@
+//go:build e2e
+
+package crash
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/localnode"
+)
+
+// TestUpgradeFromEachRelease replaces the real binary of each release node by node, during writes and a tail. No event is
+// lost, and the versions agree on the state hash.
+func TestUpgradeFromEachRelease(t *testing.T) {
+	t.Parallel()
+	for _, commit := range []string{"2afd720", "9ba5a33", "06136c83", "05d2caab", "e089cd4c"} {
+		t.Run(commit, func(t *testing.T) { upgradeDuringWrites(t, localnode.BinaryAt(t, commit)) })
+	}
+}
+
+func upgradeDuringWrites(t *testing.T, old string) {
+	g := prepareGroup(t, t.TempDir(), 3)
+	for _, n := range g.Nodes {
+		n.Binary = old
+	}
+	g.Start()
+	g.Settle("n1", "n2", "n3")
+	g.fill("before", 10)
+
+	cl := g.Client
+	appendOne(t, cl, "during", 0, `{"type":"RUN_STARTED"}`)
+	ctx, stop := context.WithCancel(t.Context())
+	var acked, seen []string
+	var users sync.WaitGroup
+	t.Cleanup(users.Wait)
+	defer stop()
+	users.Go(func() { acked = writeUntil(ctx, t, cl, "during") })
+	users.Go(func() { seen = tail(t.Context(), t, cl, "during") })
+	for _, n := range g.Nodes {
+		upgrade(g, n)
+		compared := clusterOf(g).ComparedIndex // a node with another state hash stops
+		await.Until(t, "the nodes have compared their states", func() bool { return clusterOf(g).ComparedIndex > compared })
+	}
+	await.Equal(t, "the level", uint64(event.LevelCurrent), func() uint64 { return clusterOf(g).Level })
+	stop()
+	users.Wait()
+
+	if !slices.Equal(seen, acked) {
+		t.Errorf("the tail saw %d events, acknowledged were %d", len(seen), len(acked))
+	}
+	for _, n := range g.Nodes {
+		g.holds(n, "before", 10)
+		g.holds(n, "during", len(acked))
+	}
+}
