@@ -14,9 +14,10 @@ import os
 import threading
 import weakref
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextvars import Context, copy_context
+from contextvars import Context, ContextVar, copy_context
+from queue import Empty, SimpleQueue
 from typing import Any, TypeVar
 
 from .._errors import Exited
@@ -27,7 +28,10 @@ from ._agent_tasks import current_run
 
 T = TypeVar("T")
 
-_origins: weakref.WeakKeyDictionary[threading.Thread, Context] = weakref.WeakKeyDictionary()
+_IDLE_TIME = 60.0  # then a thread of the pools ends
+
+_origin: ContextVar[Context | None] = ContextVar("runlog_origin", default=None)  # a job with its own context has none
+_idle: list[SimpleQueue[Callable[[], None]]] = []  # one queue for each thread that waits for work
 _pools: "weakref.WeakKeyDictionary[Attempt | Hold, _Pool]" = weakref.WeakKeyDictionary()
 _unfinished: "set[_Job]" = set()
 
@@ -66,22 +70,38 @@ async def in_thread(work: Callable[[], T]) -> T:
     return values[0]
 
 
+def running_loop() -> asyncio.AbstractEventLoop | None:
+    """Returns the event loop of the caller's thread, if it has one."""
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+def wait_in(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
+    """Runs a coroutine in the event loop of another thread, and blocks until it has a result."""
+    try:
+        return asyncio.run_coroutine_threadsafe(work, loop).result()
+    except concurrent.futures.CancelledError:  # this is an Exception, so a library would catch it and go on
+        raise asyncio.CancelledError from None
+
+
 def context_of_caller() -> Context:
     """Returns a copy of the caller's context, or of that in which an agent has given the caller's thread its work."""
-    origin = None if current_run.get() else _origins.get(threading.current_thread())
+    origin = None if current_run.get() else _origin.get()
     return copy_context() if origin is None else origin.copy()
 
 
 @functools.cache
 def watch_threads() -> None:
-    """Makes `context_of_caller` work, and gives each step and each agent its own threads for `asyncio.to_thread`."""
+    """Makes `context_of_caller` work, and gives each step and each agent its own limit for `asyncio.to_thread`."""
     start = threading.Thread.start
     submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
 
     @functools.wraps(start)
     def start_with_origin(thread: threading.Thread) -> None:
         if (context := context_of_caller()).get(current_run):
-            _origins[thread] = context
+            vars(thread)["run"] = functools.partial(_run_thread, thread, context, thread.run)
         start(thread)
 
     @functools.wraps(submit)
@@ -91,7 +111,7 @@ def watch_threads() -> None:
             return submit(pool, fn, *arguments, **options)
         job = functools.partial(_with_origin, context, functools.partial(fn, *arguments, **options))
         if pool._thread_name_prefix != "asyncio" or hold.dropped.is_set():
-            return submit(pool, job)
+            return _outside_runs().run(submit, pool, job)
         if (attempt := context.get(current_attempt)) and attempt.returned:
             attempt = None
         return _pools.setdefault(attempt or hold, _Pool(pool._max_workers)).submit(_Job(hold, attempt), job)
@@ -100,12 +120,26 @@ def watch_threads() -> None:
     ThreadPoolExecutor.submit = submit_with_origin  # type: ignore[method-assign, assignment]
 
 
+def _outside_runs() -> Context:
+    """Returns the caller's context without its run. A thread of a pool starts in it, because it also serves others."""
+    context = Context()
+    for variable, value in copy_context().items():
+        if not variable.name.startswith("runlog_"):
+            context.run(variable.set, value)
+    return context
+
+
+def _run_thread(thread: threading.Thread, context: Context, run: Callable[[], None]) -> None:
+    vars(thread).pop("run", None)  # the program can keep the thread for longer than the run
+    _with_origin(context, run)
+
+
 def _with_origin(context: Context, job: Callable[[], T]) -> T:
-    _origins[threading.current_thread()] = context
+    token = _origin.set(context)
     try:
         return job()
     finally:
-        del _origins[threading.current_thread()]
+        _origin.reset(token)
 
 
 class _Job(Future[Any]):
@@ -138,7 +172,7 @@ class _Pool:
         with self._lock:
             self._jobs.append((future, job))
             if self._free:
-                threading.Thread(target=self._work, name="runlog-step", daemon=True).start()
+                _idle_thread().put(self._work)
                 self._free -= 1
         return future
 
@@ -156,6 +190,25 @@ class _Pool:
                     future.set_exception(error)
 
 
+def _idle_thread() -> SimpleQueue[Callable[[], None]]:
+    """All pools share their threads, because libraries keep a connection for each thread."""
+    with contextlib.suppress(IndexError):
+        return _idle.pop()
+    work: SimpleQueue[Callable[[], None]] = SimpleQueue()
+    _outside_runs().run(threading.Thread(target=_serve, args=[work], name="runlog-step", daemon=True).start)
+    return work
+
+
+def _serve(work: SimpleQueue[Callable[[], None]]) -> None:
+    while True:
+        try:
+            work.get(timeout=_IDLE_TIME)()
+            _idle.append(work)
+        except Empty:
+            with contextlib.suppress(ValueError):  # a pool has just taken this thread
+                return _idle.remove(work)
+
+
 @atexit.register
 def _wait_for_jobs() -> None:
     """As with the event loop's executor, a job may outlast the step that has started it."""
@@ -166,6 +219,7 @@ def _forget_jobs() -> None:
     """A forked process has none of the threads, so it would wait for ever."""
     _unfinished.clear()
     _pools.clear()
+    _idle.clear()
 
 
 if hasattr(os, "register_at_fork"):

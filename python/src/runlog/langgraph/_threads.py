@@ -1,11 +1,10 @@
 """Lets the threads of synchronous nodes and tools use the event loop of their run."""
 
 import asyncio
-import concurrent.futures
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, TypeVar
 
-from .._runtime._threads import in_thread
+from .._runtime._threads import in_thread, running_loop, wait_in
 
 A = TypeVar("A")
 T = TypeVar("T")
@@ -13,18 +12,14 @@ T = TypeVar("T")
 
 def require_thread(loop: asyncio.AbstractEventLoop) -> None:
     """Raises if the caller runs in the event loop. It would wait for itself."""
-    try:
-        running = asyncio.get_running_loop()
-    except RuntimeError:
-        return
-    if running is loop:
+    if running_loop() is loop:
         raise RuntimeError("async code must use the async methods of a graph, such as ainvoke and aget_state")
 
 
 def wait_for(loop: asyncio.AbstractEventLoop, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Runs a coroutine in the event loop, and returns its result."""
     require_thread(loop)
-    return _result(asyncio.run_coroutine_threadsafe(work(), loop))
+    return wait_in(loop, work())
 
 
 def wait_around(
@@ -42,10 +37,3 @@ def wait_around(
         return await wrapper(argument, lambda passed: in_thread(lambda: blocking(passed)))
 
     return wait_for(loop, wrap)
-
-
-def _result(future: concurrent.futures.Future[T]) -> T:
-    try:
-        return future.result()
-    except concurrent.futures.CancelledError:
-        raise asyncio.CancelledError from None  # `except Exception` must not continue after the run has stopped
