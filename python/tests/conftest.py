@@ -74,3 +74,10 @@ async def secure_stage(secure_cluster: Cluster) -> AsyncIterator[Stage]:
         stage = Stage(secure_cluster, client)
         yield stage
         stage.close()
+
+
+@pytest.fixture
+def warned(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> pytest.LogCaptureFixture:
+    """The log of a process that has not warned of anything yet."""
+    monkeypatch.setattr("runlog._warnings._warned", set())
+    return caplog

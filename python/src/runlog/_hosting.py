@@ -19,7 +19,7 @@ from ._holding._writer import REJECTIONS, Writer
 from ._records._ending import error_event, finished_event, usage_member
 from ._records._failures import failure_of
 from ._records._journal import Journal, read_journal
-from ._run import Agent, Run, run_of_agent, working_runs
+from ._run import Agent, Run, run_of_agent
 from ._runtime._agent_tasks import current_run, watch_tasks
 from ._runtime._calling import uninterrupted
 from ._runtime._exits import contained
@@ -147,12 +147,9 @@ class Hosting:
         execution = await self._prepare()
         run: Run[Any] = Run(execution, self._host.tenant)
         run_of_agent.set(run)
-        working_runs.add(run)
-        try:
-            with execution.spans.of_run():
-                return await agent(run)
-        finally:
-            working_runs.discard(run)
+        with execution.spans.of_run():
+            self._hold.context = copy_context()
+            return await agent(run)
 
     async def _prepare(self) -> Execution:
         hold = self._hold

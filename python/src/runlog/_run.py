@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import inspect
 import os
 from collections.abc import Awaitable, Callable, Collection, Coroutine
 from contextvars import ContextVar
@@ -20,6 +21,7 @@ from ._runtime._threads import context_of_caller
 from ._step import Step
 from ._steps._execution import Execution
 from ._steps._function_task import Options, changed, perform
+from ._steps._race import race
 from ._steps._scopes import escape
 from ._steps._spent import spent_so_far
 from ._steps._task import Task
@@ -223,15 +225,29 @@ class Run(Generic[RunInput]):
         until = end_of(time, self._execution.hold.clock)
         await self._on_host(self._perform(lambda: SleepTask(self._execution, escape(name), until)))
 
-    async def inbox(self, name: str, *, wait: float | timedelta = 0.0) -> list[dict[str, Any]]:
+    async def inbox(
+        self, name: str, *, wait: float | timedelta = 0.0, keep_listening: bool = False
+    ) -> list[dict[str, Any]]:
         """Takes the runs that are queued behind this one, and returns their inputs, oldest first.
 
         Their messages become part of this run's transcript, and they get no answer of their own. If there is none,
-        this step waits for up to `wait` seconds, as `sleep` does, and then returns an empty list. An inbox that has
-        lost a race takes nothing until it is awaited again.
+        this step waits for up to `wait` seconds, as `sleep` does, and then returns an empty list.
+
+        With `keep_listening`, it listens until it is cancelled. Without it, an inbox that seems to have lost a race of
+        asyncio takes nothing until it is awaited again.
         """
         seconds = seconds_left(wait, "wait")
-        return await self._on_host(take_inbox(self._execution, escape(name), seconds))
+        return await self._on_host(take_inbox(self._execution, escape(name), seconds, listens=keep_listening))
+
+    async def race(self, *branches: Awaitable[Any]) -> tuple[int, Any]:
+        """Returns the index and the result of the branch that ends first, or raises its exception.
+
+        It cancels the others, and waits for their end. A task in `asyncio.shield` goes on. An inbox that has begun to
+        take messages wins, so none is lost. Each host gets the same winner if the branches await only steps.
+        """
+        if not branches or not all(map(inspect.isawaitable, branches)):
+            raise TypeError("race takes coroutines or tasks, each as an argument of its own")
+        return await self._on_host(race(self._execution, branches))
 
     @overload
     async def call(
@@ -411,6 +427,3 @@ Agent = Callable[[Run[Any]], Awaitable[Any]]
 
 run_of_agent: ContextVar[Run[Any] | None] = ContextVar("runlog_run_of_agent", default=None)
 """The argument of the agent to which the caller belongs."""
-
-working_runs: set[Run[Any]] = set()
-"""The arguments of the agents that this process has called, and that have not ended."""

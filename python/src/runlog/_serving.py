@@ -101,6 +101,7 @@ class Serving:
 
     def _start(self, hold: Hold) -> None:
         hold.slots = self._slots
+        hold.has_lasting_host = self._idle == math.inf and not self._leases.is_invocation
         if hold.claim and self._idle == math.inf:  # a run that stays would keep this host from ending
             hold.stay = (hold.claim.get("stayMs") or 0) / 1000
         self._slots.request(hold)

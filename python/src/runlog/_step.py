@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from contextvars import ContextVar
+from contextvars import Context, ContextVar, copy_context
 from typing import Any
 
 from ._events import WITHDRAWN, Json, call_events, step_record, to_text
@@ -81,6 +81,8 @@ class Attempt:
         """The tokens of the whole run."""
         self.span: AbstractContextManager[None] = nullcontext()
         """Makes the attempt the parent of the program's own spans."""
+        self.context = Context()
+        """That in which the function was called."""
         self._began = time.monotonic()
         self._is_cut_off = False
         self._reasoning: dict[int, LiveMessage] = {}
@@ -160,6 +162,7 @@ class Attempt:
         token = current_attempt.set(self)
         try:
             with self.span:
+                self.context = copy_context()
                 yield
         except BaseException:
             self.raised = True

@@ -178,7 +178,7 @@ CHECKS = {
     "concurrency=50": ask_and_serve,
     "keep_waiting": job,
     "until morning": waits,
-    "as_completed": race,
+    "run.race": race,
     '"resume"': approval,
     "expires_at": terms,
 }

@@ -123,3 +123,79 @@ async def test_a_child_that_has_ended_wins_although_its_request_gets_no_answer(
         now = clocks[0].now
         monkeypatch.setattr(clocks[0], "now", lambda: now() + DAY * 1000)
         assert await served
+
+
+async def test_the_guess_warns_when_it_holds_a_message_back(stage: Stage, warned: pytest.LogCaptureFixture) -> None:
+    async def agent(run: runlog.Run) -> None:
+        inbox = asyncio.create_task(run.inbox("more", wait=DAY))
+        await with_wait([inbox, asyncio.create_task(run.sleep("deadline", 0.01))])
+        await run.sleep("meanwhile", 0.2)
+        assert "run.race" not in warned.text
+        await stage.ask("No, stop", on_busy="enqueue")
+        await until(lambda: "run.race" in warned.text)
+        assert len(await inbox) == 1
+
+    await stage.turn(agent)
+
+
+@pytest.mark.parametrize("way", ["wait", "shield", "race inside"])
+async def test_an_inbox_beside_work_keeps_listening(stage: Stage, warned: pytest.LogCaptureFixture, way: str) -> None:
+    async def agent(run: runlog.Run) -> None:
+        inbox = run.inbox("stop", wait=DAY, keep_listening=way != "race inside")
+        stop = asyncio.create_task(run.race(inbox) if way == "race inside" else inbox)
+        work = asyncio.create_task(run.sleep("work", 0.01))
+        await (run.race(asyncio.shield(stop), work) if way == "shield" else with_wait([stop, work]))
+        await say(stage, run)
+        await until(stop.done)
+        assert "No, stop" in str(stop.result())
+
+    await stage.twice(agent)
+    assert "run.race" not in warned.text
+
+
+async def test_race_cancels_its_losers_also_after_a_wake(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        assert await run.race(run.inbox("more", wait=DAY), run.step("work", lambda _: 7)) == (1, 7)
+        with pytest.raises(runlog.StepFailed):
+            await run.race(asyncio.create_task(run.inbox("more", wait=DAY)), run.step("work", lambda _: 1 / 0))
+        winner, inputs = await run.race(run.sleep("deadline", DAY), run.inbox("more", wait=DAY))
+        assert (winner, len(inputs), run.epoch) == (1, 1, 2)
+        for wrong in ([], [[]]):
+            with pytest.raises(TypeError, match="race takes"):
+                await run.race(*wrong)
+
+    run_id = await stage.ask()
+    async with stage.serving(agent):
+        await stage.released(run_id, "message")
+        await stage.ask("Go on", on_busy="enqueue")
+        assert await stage.status(run_id) == "completed"
+    cancelled = [record["cancelled"] for record in stage.cluster.step_records(run_id) if "cancelled" in record]
+    assert cancelled == ["more#1", "more#2", "deadline#1"]
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
+async def test_an_inbox_that_has_begun_to_take_a_message_wins_on_each_host(stage: Stage, is_nested: bool) -> None:
+    takes = asyncio.Event()  # the second host finds it set, so its other branch ends before the inbox
+
+    async def agent(run: runlog.Run) -> Any:
+        writer = run._execution.writer
+        writer.take = lambda events, take=writer.take: takes.set() or take(events)
+        await run.step("say", lambda _: stage.ask("No, stop", on_busy="enqueue"))
+        inbox = run.inbox("more", wait=DAY)
+        return await run.race(takes.wait(), run.race(inbox) if is_nested else inbox)
+
+    assert "No, stop" in str((await stage.twice(agent)).result)
+
+
+async def test_close_races_lose_no_message(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        winners, heard = [], []
+        for number in range(40):
+            await run.step("say", lambda _, text=str(number): stage.ask(text, on_busy="enqueue"))
+            work = run.step("work", lambda _, time=number / 4000: asyncio.sleep(time, []))
+            winner, inputs = await run.race(work, run.inbox("one", wait=DAY), run.inbox("other", wait=DAY))
+            winners.append(winner)
+            heard += inputs
+        return winners, [int(input["messages"][0]["content"]) for input in heard + await run.inbox("rest")]
+
+    assert (await stage.twice(agent)).result[1] == [*range(40)]

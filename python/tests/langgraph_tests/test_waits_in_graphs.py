@@ -159,3 +159,23 @@ async def test_a_node_that_waits_releases_the_run(stage: Stage) -> None:
     assert [*map(plain, await stage.contents())] == ["Hello", "First …", "Go", "Second …"]
     assert ledger.entries("prompt")[-1].endswith("['human', 'Go']]")
     assert (ledger.entries("host"), ledger.entries("before")) == (["host"] * 2, ["before"])
+
+
+async def test_a_race_in_a_node_keeps_its_winner(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        async def node(_: MessagesState) -> dict[str, Any]:
+            slow = asyncio.create_task(run.step("slow", lambda _: until(ledger.entries)))
+            await asyncio.sleep(0)
+            winner, _ = await run.race(asyncio.shield(slow), run.step("quick", lambda _: None))
+            ledger.note(f"winner {winner}")
+            await slow
+            if run.epoch == 1:
+                ledger.note("both are stored")
+                await asyncio.Event().wait()
+            return {}
+
+        return await invoke(run, chain(node).compile())
+
+    await stage.release_at(agent, run_id := await stage.ask(), "both are stored")
+    await stage.take(agent, run_id)
+    assert ledger.entries("winner") == ["winner 1"] * 2

@@ -2,15 +2,14 @@
 
 import asyncio
 import functools
-import queue
-import threading
 from collections.abc import AsyncIterator
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import httpx
 import pytest
 from libraries import Providers, call
+from workers import Workers
 
 import runlog
 from runlog.models import DurableTransport, bind_to_run, durable_tool
@@ -19,50 +18,13 @@ from stage import Stage, until
 ECHO = {"text": "For {question}"}
 
 
-class Workers:
-    """A task and a thread. Each begins with its first job, and so in the context of that job's run."""
-
-    def __init__(self) -> None:
-        self.task: asyncio.Task[None] | None = None
-        self.thread = threading.Thread(target=self._block, daemon=True)
-        self.jobs, self.blocking_jobs = asyncio.Queue[Any](), queue.Queue[Any]()
-
-    async def in_task(self, job: Any) -> Any:
-        self.task = self.task or asyncio.create_task(self._work())
-        self.jobs.put_nowait((job, result := asyncio.Queue[Any]()))
-        return await result.get()
-
-    async def in_thread(self, job: Any) -> Any:
-        if not self.thread.is_alive():
-            self.thread.start()
-        self.blocking_jobs.put((job, result := Future[Any]()))
-        return await asyncio.wrap_future(result)
-
-    async def _work(self) -> None:
-        while True:
-            job, result = await self.jobs.get()
-            try:
-                result.put_nowait(await job())
-            except Exception as error:
-                result.put_nowait(str(error))
-
-    def _block(self) -> None:
-        for job, result in iter(self.blocking_jobs.get, None):
-            try:
-                result.set_result(job())
-            except Exception as error:
-                result.set_result(str(error))
-
-
 @pytest.fixture
 async def workers() -> AsyncIterator[Workers]:
     yield (workers := Workers())
-    workers.blocking_jobs.put(None)
-    if workers.task:
-        workers.task.cancel()
+    workers.close()
 
 
-async def ann_and_bob(stage: Stage, answer: Any, *, ann_has_ended: bool = False, input_of: Any = str) -> Any:
+async def ann_and_bob(stage: Stage, answer: Any, *, ann_has_ended: bool = False) -> Any:
     """Returns the outcome of Bob's run, which has the stage's thread. Ann has got her answer before."""
     answered, may_end = asyncio.Event(), asyncio.Event()
 
@@ -74,12 +36,12 @@ async def ann_and_bob(stage: Stage, answer: Any, *, ann_has_ended: bool = False,
     async def bob(_: runlog.Run) -> Any:
         return await answer("Bob")
 
-    first = asyncio.create_task(stage.take(ann, await stage.ask(input_of("Ann"), thread_id=f"{stage.thread_id}:ann")))
+    first = asyncio.create_task(stage.take(ann, await stage.ask("Ann", thread_id=f"{stage.thread_id}:ann")))
     await answered.wait()
     if ann_has_ended:
         may_end.set()
         await first
-    outcome = await stage.turn(bob, input_of("Bob"))
+    outcome = await stage.turn(bob, "Bob")
     may_end.set()
     await first
     return outcome
@@ -150,14 +112,9 @@ async def test_a_worker_outlives_the_run_of_a_job(
     assert (await asyncio.wait_for(stage.turn(answer, "Bob"), 20)).result == "For Hello"
 
 
-@pytest.mark.parametrize(("ann_has_ended", "prefix"), [(False, ""), (True, "dear ")])
-async def test_a_job_that_is_not_bound_is_refused(
-    stage: Stage, providers: Providers, workers: Workers, ann_has_ended: bool, prefix: str
-) -> None:
+async def test_an_unbound_job_in_an_ended_run_is_refused(stage: Stage, providers: Providers, workers: Workers) -> None:
     model = providers.model(ECHO)
-    outcome = await ann_and_bob(
-        stage, lambda user: workers.in_task(lambda: model.say(prefix + user)), ann_has_ended=ann_has_ended
-    )
+    outcome = await ann_and_bob(stage, lambda user: workers.in_task(lambda: model.say(user)), ann_has_ended=True)
     assert "bind_to_run" in outcome.result
     assert len(model.requests()) == 1
 
@@ -170,15 +127,11 @@ async def test_a_prompt_may_equal_the_question_of_another_run(stage: Stage, prov
         await sent.wait()
         await model.say("Continue")
 
-    async def note(_: httpx.Request) -> None:
-        sent.set()
-
     async def agent(_: runlog.Run) -> None:
         await begun.wait()
         await model.say("Ann")
-        await bind_to_run(model.say)("Continue")
-        model.http(httpx.AsyncClient).event_hooks["request"] = [note]
         await model.say("Continue")
+        sent.set()
 
     run_id = await stage.ask("Continue", thread_id=f"{stage.thread_id}:other")
     await asyncio.gather(stage.take(other, run_id), stage.turn(agent, "Ann"))
@@ -205,25 +158,17 @@ async def test_a_run_may_go_on_with_such_a_prompt(stage: Stage, providers: Provi
     assert len(model.requests()) == 4
 
 
-async def test_a_worker_outside_all_runs_causes_a_warning(
-    stage: Stage,
-    providers: Providers,
-    workers: Workers,
-    caplog: pytest.LogCaptureFixture,
-    monkeypatch: pytest.MonkeyPatch,
+async def test_a_worker_outside_all_runs_causes_no_step_and_no_warning(
+    stage: Stage, providers: Providers, workers: Workers, warned: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("runlog._warnings._warned", set())
-    monkeypatch.setattr("runlog.models._owner.working_runs", working := set())  # agents of other tests can be left
-    monkeypatch.setattr("runlog._hosting.working_runs", working)
     model = providers.model()
     await workers.in_task(model.say)
-    assert "bind_to_run" not in caplog.text
 
     async def agent(_: runlog.Run) -> None:
         await workers.in_task(model.say)
 
     await stage.turn(agent)
-    assert "bind_to_run" in caplog.text
+    assert (warned.text, await stage.roles()) == ("", ["user"])
 
 
 async def test_many_jobs_of_an_ended_run_leave_the_queue(stage: Stage, workers: Workers) -> None:
@@ -239,17 +184,13 @@ async def test_many_jobs_of_an_ended_run_leave_the_queue(stage: Stage, workers: 
     assert all(await asyncio.wait_for(asyncio.gather(*map(workers.in_task, jobs)), 20))
 
 
-async def test_an_equal_question_in_the_conversation_of_a_run_that_waits(
+async def test_a_step_that_a_worker_calls_names_its_own_run(
     stage: Stage, providers: Providers, workers: Workers
 ) -> None:
-    model = providers.model()
+    model = providers.model(ECHO)
+    await stage.turn(lambda _: workers.in_task(lambda: model.say("Ann")))
 
-    def agreeing(user: str) -> dict[str, Any]:
-        offer = {"id": "a", "role": "assistant", "content": f'Shall I read the "diary" of {user}? 📖\n'}
-        return {"messages": [offer, {"id": "y", "role": "user", "content": "Yes"}]}
+    async def say(step: runlog.Step) -> str:
+        return await bind_to_run(model.say, step)("Bob")
 
-    async def answer(user: str) -> str:
-        return str(await workers.in_task(lambda: model.openai.chat.completions.create(model="m", **agreeing(user))))
-
-    assert "a queue that runs share" in (await ann_and_bob(stage, answer, input_of=agreeing)).result
-    assert len(model.requests()) == 1
+    assert (await stage.turn(lambda run: workers.in_task(lambda: run.step("say", say)))).result == "For Bob"

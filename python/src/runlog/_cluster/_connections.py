@@ -207,7 +207,7 @@ class _Connection(asyncio.Protocol):
                 return event
             self._read_on()
             self._arrival = self.loop.create_future()
-            timer = self.loop.call_later(self._silence, self._wake, False)
+            timer = self.loop.call_later(self._silence, self._wake, False, context=contextvars.Context())
             try:
                 if not await self._arrival:
                     raise Silence(f"nothing has arrived for {self._silence:.0f} seconds")

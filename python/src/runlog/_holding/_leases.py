@@ -8,7 +8,8 @@ import os
 import threading
 import time
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextvars import Context
 
 import httpx
 
@@ -59,6 +60,10 @@ class Hold:
         """For so long, the host waits for user code that it has cancelled."""
         self.slots: Slots | None = None
         """Those of the `serve` that has claimed the run."""
+        self.has_lasting_host = False
+        """Whether that `serve` goes on when it has no work."""
+        self.context = Context()
+        """That in which the agent was called."""
         self.stay = 0.0
         """For so many seconds, the host may keep the run while it only waits for children."""
         self.waits_for: Json | None = None
@@ -95,6 +100,10 @@ class Hold:
     def draining(self) -> bool:
         """Whether new steps must wait for the next host."""
         return self.drain_began.done()
+
+    def later(self, seconds: float, callback: Callable[..., object], *arguments: object) -> asyncio.TimerHandle:
+        """Sets a timer. asyncio keeps the context of a cancelled one until its time, so that must not have the run."""
+        return self.loop.call_later(seconds, callback, *arguments, context=Context())
 
     def drain(self) -> None:
         """Lets no new step begin."""

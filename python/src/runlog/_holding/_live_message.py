@@ -34,7 +34,7 @@ class LiveMessage:
             for first in range(0, 0 if self._over else len(delta), _MAX_DELTA_CHARACTERS):
                 self._start()
                 self._writer.say(self._speaker, self._head, delta[first : first + _MAX_DELTA_CHARACTERS])
-                self._writer.probe.wrote(self.id)
+                self._writer.hold.probe.wrote(self.id)
 
     def start(self) -> None:
         """Gives the message its place in the transcript, also if no text follows."""

@@ -12,6 +12,8 @@ class Slots:
     """
 
     def __init__(self, count: int) -> None:
+        self.watchers: set[asyncio.Event] = set()
+        """Each is set when the last slot is taken."""
         self._count = count
         self._holders: set[object] = set()
         self._line: OrderedDict[object, asyncio.Event] = OrderedDict()
@@ -30,6 +32,9 @@ class Slots:
         else:
             self._line[run] = asyncio.Event()
             self._line.move_to_end(run, last=not first)
+        if not self.free:
+            for watcher in self.watchers:
+                watcher.set()
 
     async def granted(self, run: object) -> None:
         """Returns when a run has the slot that it has requested."""

@@ -13,7 +13,6 @@ from .._cluster._appends import LARGE_BYTES, Appends, line_members
 from .._errors import RunlogError
 from .._events import Json, to_bytes
 from ._leases import Hold
-from ._probe import Probe
 
 _MAX_EVENTS = 1000
 _MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
@@ -69,7 +68,7 @@ class Writer:
     """
 
     def __init__(self, appends: Appends, hold: Hold, patience: float) -> None:
-        self._appends, self._hold, self._patience = appends, hold, patience
+        self._appends, self.hold, self._patience = appends, hold, patience
         self._lock = threading.Lock()  # steps stream from threads
         self._queue: deque[_Append] = deque()
         self.commits = 0
@@ -85,17 +84,12 @@ class Writer:
     @property
     def has_stopped(self) -> bool:
         """Whether only `add_after_stop` adds events."""
-        return self._hold.stopped.done()
+        return self.hold.stopped.done()
 
     @property
     def is_idle(self) -> bool:
         """Whether all accepted events are stored."""
         return not self._queue
-
-    @property
-    def probe(self) -> Probe:
-        """That of the run."""
-        return self._hold.probe
 
     def stream(self, event: Json) -> None:
         """Appends a small, valid event soon. Any thread may call this."""
@@ -110,7 +104,7 @@ class Writer:
         """
         text = to_bytes(delta)[1:-1]
         with self._lock:
-            if self._hold.stopped.done() or (self._queue and self._queue[-1].join(speaker, head, text)):
+            if self.hold.stopped.done() or (self._queue and self._queue[-1].join(speaker, head, text)):
                 return
             append = self._add(head + text + _DELTA_END)
             append.last_said[speaker] = len(append.events) - 1
@@ -128,10 +122,10 @@ class Writer:
             return await self.commit([data])
         if append := self._share(data):
             self.commits += 1
-            append.stored.append(stored := self._hold.loop.create_future())
+            append.stored.append(stored := self.hold.loop.create_future())
             self._wake()
             await stored
-        if self._hold.stopped.done():
+        if self.hold.stopped.done():
             raise asyncio.CancelledError
 
     async def commit(self, events: Sequence[Json | bytes], first: FirstEvents | None = None) -> None:
@@ -140,9 +134,9 @@ class Writer:
         If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the hold has stopped, it raises
         CancelledError, so that no handler of the agent carries on.
         """
-        if not self._hold.stopped.done():
+        if not self.hold.stopped.done():
             await self._enqueue(events, first)
-        if self._hold.stopped.done():
+        if self.hold.stopped.done():
             raise asyncio.CancelledError
 
     async def take(self, events: Sequence[Json | bytes]) -> asyncio.CancelledError | None:
@@ -150,15 +144,15 @@ class Writer:
 
         If the caller is cancelled meanwhile, this returns that cancel when the events are stored.
         """
-        if self._hold.stopped.done():
+        if self.hold.stopped.done():
             raise asyncio.CancelledError
         stored, cancel = self._enqueue(events, takes=True), None
-        while not stored.done() and not self._hold.stopped.done():
+        while not stored.done() and not self.hold.stopped.done():
             try:
                 await asyncio.wait([stored])
             except asyncio.CancelledError as error:
                 cancel = error
-        if self._hold.stopped.done():
+        if self.hold.stopped.done():
             stored.cancel()
             raise asyncio.CancelledError
         if rejection := stored.exception():
@@ -205,8 +199,8 @@ class Writer:
         if not boards:
             self._wake()
             return None
-        self._sender, self._queue[0].boarded = self._hold.loop.create_future(), time.monotonic()
-        return line_members(self._hold.run_id, self._head(), _array_of(self._queue[0].events))
+        self._sender, self._queue[0].boarded = self.hold.loop.create_future(), time.monotonic()
+        return line_members(self.hold.run_id, self._head(), _array_of(self._queue[0].events))
 
     def settle(self, answer: Json | None) -> None:
         """See `Passenger`. Without an answer, the append stays sealed, and a task repeats it."""
@@ -222,7 +216,7 @@ class Writer:
 
     def _share(self, data: bytes) -> _Append | None:
         with self._lock:
-            if self._hold.stopped.done():
+            if self.hold.stopped.done():
                 return None
             append = self._add(data)
             append.last_said.clear()
@@ -244,7 +238,7 @@ class Writer:
         if not takes:  # otherwise the node has chosen the events
             _check_size(encoded)
         self.commits += 1
-        size, stored = sum(map(len, encoded)), self._hold.loop.create_future()
+        size, stored = sum(map(len, encoded)), self.hold.loop.create_future()
         if self._broken:
             stored.cancel()
             return stored
@@ -257,17 +251,17 @@ class Writer:
         if threading.get_ident() == self._loop_thread:
             wake()
         else:
-            self._hold.loop.call_soon_threadsafe(wake)
+            self.hold.loop.call_soon_threadsafe(wake)
 
     def _wake_later(self) -> None:
-        self._timer = self._timer or self._hold.loop.call_later(_DEFER_TIME, self._wake)
+        self._timer = self._timer or self.hold.later(_DEFER_TIME, self._wake)
 
     def _wake(self) -> None:
         if self._timer:
             self._timer.cancel()
             self._timer = None
         if self._can_send():
-            self._sender = self._context.copy().run(self._hold.loop.create_task, self._send_all())
+            self._sender = self._context.copy().run(self.hold.loop.create_task, self._send_all())
 
     def _offer(self) -> None:
         if self._can_send() and not self._waits_as_passenger():
@@ -306,7 +300,7 @@ class Writer:
                 await self._send([event for one in sent for event in one.events], was_shared=bool(append.boarded))
             except RunlogError as error:
                 if not sent[-1].may_be_rejected or error.code not in REJECTIONS:
-                    self._hold.stop(error)
+                    self.hold.stop(error)
                     self._broken |= error.code != "too_large"  # then the host can still end the run
                     self._drop_queue()
                     return
@@ -318,7 +312,7 @@ class Writer:
             except Exception as defect:  # otherwise the steps would wait for ever, while the lease is renewed
                 failure = RunlogError("internal", f"an append has raised {type(defect).__name__}")
                 failure.__cause__, self._broken = defect, True
-                self._hold.stop(failure)
+                self.hold.stop(failure)
                 self._drop_queue()
                 return
             for one in sent:
@@ -330,22 +324,22 @@ class Writer:
                 return
 
     def _head(self) -> Json:
-        epoch = self._hold.epoch  # each epoch has one writer, so all hosts can use the same producer
+        epoch = self.hold.epoch  # each epoch has one writer, so all hosts can use the same producer
         return {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
 
     async def _send(self, events: list[bytes], *, was_shared: bool) -> None:
         head, body, sent = self._head(), _array_of(events), time.monotonic()
-        extra = partial(self._hold.extra_time, sent)
+        extra = partial(self.hold.extra_time, sent)
         send = partial(self._appends.send, patience=self._patience, extra=extra, on_fence=self._advance)
-        self._confirm(await send(self._hold.run_id, head, body, was_shared=was_shared), sent)
+        self._confirm(await send(self.hold.run_id, head, body, was_shared=was_shared), sent)
 
     def _advance(self) -> None:
         self._sequence += 1
 
     def _confirm(self, answer: Json, sent: float) -> None:
         self._advance()
-        self._hold.confirm(sent)
-        self._hold.stop_if_cancelled(answer)
+        self.hold.confirm(sent)
+        self.hold.stop_if_cancelled(answer)
 
     def _drop_queue(self) -> None:
         with self._lock:

@@ -25,6 +25,13 @@ def watch_tasks(loop: asyncio.AbstractEventLoop) -> None:
         loop.set_task_factory(_Factory(factory))
 
 
+def this_task() -> asyncio.Task[Any]:
+    """Returns the task of a coroutine that runs."""
+    task = asyncio.current_task()
+    assert task is not None
+    return task
+
+
 def cancels() -> int | None:
     """Returns how often the current task was cancelled, if that is known."""
     task = asyncio.current_task()
@@ -35,8 +42,7 @@ def cancels() -> int | None:
 
 def cancel_again(cancel: asyncio.CancelledError) -> None:
     """Repeats a cancel that the current task has caught, at its next `await`. That of a timeout ends with its block."""
-    task = asyncio.current_task()
-    assert task is not None
+    task = this_task()
 
     def repeat() -> None:
         if sys.version_info >= (3, 11):
@@ -51,8 +57,7 @@ def cancel_again(cancel: asyncio.CancelledError) -> None:
 
 async def freeze() -> NoReturn:
     """Ends the current task as cancelled, without running any more of its code."""
-    task = asyncio.current_task()
-    assert task is not None
+    task = this_task()
     if isinstance(work := task.get_coro(), _Guarded):
         work.is_frozen = True
         keep(work)
@@ -72,6 +77,10 @@ def is_cancel_of_task(callback: object) -> bool:
 class _Factory:
     def __init__(self, given: Any) -> None:
         self._given = given
+
+    def __getattr__(self, name: str) -> Any:
+        """anyio recognizes an eager factory by its attributes, and avoids it. Outside runs, it must still do so."""
+        return getattr(None if current_run.get() else self._given, name)
 
     def __call__(self, loop: asyncio.AbstractEventLoop, work: Any, **options: Any) -> Any:
         context = options.get("context")

@@ -31,7 +31,7 @@ async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
         raise asyncio.CancelledError
     before = cancels()
     try:
-        with attempt.as_current(), attempt.writer.probe.attempt(attempt.name, attempt.step.key):
+        with attempt.as_current(), attempt.writer.hold.probe.attempt(attempt.name, attempt.step.key):
             return await contained(work())
     except asyncio.CancelledError as error:
         if before is None or before != cancels() or attempt.writer.has_stopped or attempt.is_cut_off:
@@ -90,7 +90,7 @@ async def _wait(
 ) -> asyncio.CancelledError | None:
     """Waits until the task is done or its time is over. It passes a cancel on, and returns it."""
     time_is_over: asyncio.Future[None] = hold.loop.create_future()
-    timers = [] if timeout is None else [hold.loop.call_later(timeout, time_is_over.cancel)]
+    timers = [] if timeout is None else [hold.later(timeout, time_is_over.cancel)]
     cancel = None
     while not (task.done() or time_is_over.done() or attempt.is_cut_off):
         try:
@@ -98,7 +98,7 @@ async def _wait(
         except asyncio.CancelledError as error:
             if not cancel:
                 attempt.is_cancelled = True
-                timers.append(hold.loop.call_later(hold.cleanup_time, time_is_over.cancel))
+                timers.append(hold.later(hold.cleanup_time, time_is_over.cancel))
                 if not hold.stopped.done() and not attempt.is_cut_off:  # otherwise the task gets its own cancel
                     task.cancel()
             cancel = error

@@ -12,7 +12,7 @@ from .._cluster._nodes import logger
 from .._errors import RunlogError
 from .._holding._leases import Hold
 from .._step import Attempt
-from ._agent_tasks import freeze
+from ._agent_tasks import freeze, this_task
 from ._exits import disown
 
 WARNING_TIME = 10.0
@@ -23,8 +23,8 @@ _MAX_REFUSALS = 8  # a task that has caught so many is in a loop
 _PROMPT_REFUSALS = 32  # of all tasks together
 _JOB_PAUSE = 0.02  # the longest for a bound job. Other runs wait for its place in a queue
 
-bound_run: ContextVar[object] = ContextVar("runlog_bound_run", default=None)
-"""The run to which the program has bound the caller."""
+bound_to: ContextVar[object] = ContextVar("runlog_bound_to", default=None)
+"""The run or the step to which the program has bound the caller."""
 
 
 class Progress:
@@ -58,12 +58,12 @@ class Progress:
         self._first_refusal = self._first_refusal or time.monotonic()
         # A loop with `gather` has new tasks in each round. Its pauses double.
         pause = 0 if self._all_refusals <= _PROMPT_REFUSALS else time.monotonic() - self._first_refusal
-        await asyncio.sleep(min(pause, _JOB_PAUSE) if bound_run.get() else pause)
+        await asyncio.sleep(min(pause, _JOB_PAUSE) if bound_to.get() else pause)
         raise error if refusals <= _MAX_ERRORS else asyncio.CancelledError
 
     async def count_refusal(self) -> int:
         """Returns how often the current task has been refused. It never returns to a task that is in a loop."""
-        task = _current_task()
+        task = this_task()
         refusals = self._refusals[task] = self._refusals.get(task, 0) + 1
         if refusals > _MAX_REFUSALS:
             logger.warning("a task of run %s keeps catching CancelledError. It stays in memory", self._hold.run_id)
@@ -81,7 +81,7 @@ class Progress:
 
     def begin_step(self, name: str, outer: Attempt | None) -> object:
         """Notes that the current task is in a step. It returns the argument for `end`."""
-        self._tasks[key := object()] = _current_task(), outer, name
+        self._tasks[key := object()] = this_task(), outer, name
         return key
 
     def end(self, key: object) -> None:
@@ -115,7 +115,7 @@ class Progress:
         """Waits for all steps, and then allows no more."""
         await asyncio.sleep(0)  # tasks that the agent has just created begin their steps
         if self._tasks:
-            warning = self._hold.loop.call_later(WARNING_TIME, self._warn)
+            warning = self._hold.later(WARNING_TIME, self._warn)
             try:
                 while self._tasks:
                     await self.wait_until(lambda: not self._tasks)
@@ -128,9 +128,3 @@ class Progress:
         names = ", ".join([*dict.fromkeys(name for _, _, name in self._tasks.values())][:10])
         advice = "To limit the time of a step, give it a `timeout`"
         logger.warning("the agent of run %s has ended, and the run waits for %s. %s", self._hold.run_id, names, advice)
-
-
-def _current_task() -> asyncio.Task[Any]:
-    task = asyncio.current_task()
-    assert task is not None
-    return task

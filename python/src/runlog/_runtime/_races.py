@@ -1,7 +1,9 @@
-"""Tells whether a task has lost a race: somebody has stopped waiting for it, and nobody waits for it now.
+"""Guesses whether a task has lost a race: somebody has stopped waiting for it, and nobody waits for it now.
 
 A task that nobody has ever waited for is a listener, and has lost nothing. asyncio has no public list of the callbacks
 of a task, so this module reads private members. Without them, no task has lost.
+
+This stays for programs without `Run.race`. Do not extend it.
 """
 
 import asyncio
@@ -38,6 +40,12 @@ class _Watch:
 def watch_races(task: Any) -> None:
     """Begins to watch a new task."""
     task.remove_done_callback = _Watch(task, asyncio.current_task(task.get_loop()))
+
+
+def unwatch(task: asyncio.Future[Any]) -> None:
+    """Excludes a task, and those that have created it, from the guess about its inboxes."""
+    if isinstance(task.remove_done_callback, _Watch):
+        del task.remove_done_callback
 
 
 def race_of_caller() -> Callable[[], bool]:

@@ -3,7 +3,6 @@
 asyncio has no public list of its timers. In another event loop, such as uvloop, this finds nothing.
 """
 
-import asyncio
 from typing import Any
 
 from .._holding._leases import Hold
@@ -13,11 +12,16 @@ from ._agent_tasks import current_run, is_cancel_of_task
 _CALLBACKS = ("_on_timeout", "_release_waiter", "_handle_timeout", "_timeout")
 
 
+def hides_timers(hold: Hold) -> bool:
+    """Returns whether the agent can have a timeout that `has_timeout` does not find."""
+    return not hasattr(hold.loop, "_scheduled")
+
+
 def has_timeout(hold: Hold) -> bool:
     """Returns whether a timeout is pending in the agent of a run. A timer keeps the context of the code that set it."""
     return any(
         timer._context.get(current_run) is hold and _ends_a_wait(timer._callback)
-        for timer in getattr(asyncio.get_running_loop(), "_scheduled", ())
+        for timer in getattr(hold.loop, "_scheduled", ())
         if not timer.cancelled()
     )
 

@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import time
+import weakref
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from contextvars import copy_context
@@ -59,6 +60,8 @@ class Execution:
         self.waits = Waits(self.requests, hold, self.gate, replayed_steps=len(journal.begun))
         self.spans = Spans(hold.run_id, hold.epoch, hold.metadata)
         self.inbox_lock = asyncio.Lock()
+        self.deliveries = weakref.WeakKeyDictionary[asyncio.Future[Any], asyncio.Future[None]]()
+        """For each task whose inbox has taken messages, a future that is done when the task has them."""
         self._stand_ins: list[tuple[object, Callable[[], Any]]] = []
         self._message_numbers = itertools.count(1)
         self._has_named_host = False
@@ -106,7 +109,7 @@ class Execution:
         """Ends a failed attempt. The next one uses the same names, so no step inside it may be in progress."""
         attempt.retired = True
         self.waits.look_again()
-        limit = None if time_left is None else self.hold.loop.call_later(time_left, self.progress.cut_off, attempt)
+        limit = None if time_left is None else self.hold.later(time_left, self.progress.cut_off, attempt)
         try:
             await self.progress.wait_until(lambda: not self.waits.has_steps_inside(attempt.name))
         finally:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from .._events import Json
 from .._step import Attempt
+from .._warnings import warn_once
 
 _MAX_KEYS = 10_000  # that the cluster watches for one run
 
@@ -47,6 +48,8 @@ class Wait:
     """Whether it is the pause between two attempts of a step."""
     checked: bool = False
     """Whether the cluster was asked for the message or the child at least once."""
+    has_missed: bool = False
+    """Whether a message has come while the inbox was deaf."""
     happened: float = math.inf
     """When the message was noticed, or the child has ended."""
     ending: Json = field(default_factory=dict)
@@ -63,6 +66,11 @@ class Wait:
     def is_deaf(self) -> bool:
         """Whether it is an inbox that nobody awaits at the moment."""
         return self.has_lost is not None and self.has_lost()
+
+    @property
+    def is_watched(self) -> bool:
+        """Whether the host asks for messages. For a deaf inbox, it does so only to warn."""
+        return self.message or (self.is_deaf and not self.has_missed)
 
     @property
     def time(self) -> float:
@@ -118,6 +126,11 @@ class OpenWaits:
         """Like `all`, but one call stands for all children of the agent that still run."""
         calls = (wait for wait in reversed(self._alike.values()) if not wait.over.done())
         return [*(wait for wait in self._others.values() if not wait.over.done()), *itertools.islice(calls, 1)]
+
+
+def warn_of_held_message(inbox: str) -> None:
+    """Reports that the guess about races keeps a message from an inbox."""
+    warn_once("the inbox %s seems to have lost a race, and leaves a message. Use run.race or keep_listening", inbox)
 
 
 def conditions_of(keys: Iterable[str], *, message: bool) -> Json:

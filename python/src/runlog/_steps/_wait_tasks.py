@@ -3,25 +3,27 @@
 import asyncio
 import json
 from abc import abstractmethod
+from collections.abc import Callable
 from typing import Any
 
 from .._cluster._levels import ENDINGS, JOBS
 from .._errors import RunlogError, describe
 from .._events import Json, step_record, to_text
 from .._records._causes import cause_of
-from .._runtime._agent_tasks import cancel_again
+from .._runtime._agent_tasks import cancel_again, this_task
 from .._runtime._races import race_of_caller
 from .._step import key_of
 from ._execution import Execution
 from ._task import Task
-from ._wait import Abandoned, Wait
+from ._wait import Abandoned, Wait, warn_of_held_message
 
 _MAX_YIELDS = 10  # an inbox lets other results go first, but it must not starve
 
 
-async def take_inbox(execution: Execution, escaped: str, wait: float = 0.0) -> list[Json]:
+async def take_inbox(execution: Execution, escaped: str, wait: float = 0.0, *, listens: bool = False) -> list[Json]:
     """Returns the inputs that the next inbox step with an escaped name takes."""
-    inputs: list[Json] = await _InboxTask(execution, escaped, execution.hold.clock.after(wait) if wait else None).run()
+    until = execution.hold.clock.after(wait) if wait else None
+    inputs: list[Json] = await _InboxTask(execution, escaped, until, listens).run()
     return inputs
 
 
@@ -101,13 +103,20 @@ class _InboxTask(_WaitTask):
     it returns the messages that it has begun to take when a cancel arrives.
     """
 
-    def __init__(self, execution: Execution, escaped: str, until: int | None) -> None:
+    def __init__(self, execution: Execution, escaped: str, until: int | None, listens: bool) -> None:
         super().__init__(execution, escaped, until)
-        self._has_lost = race_of_caller()
+        self._has_lost: Callable[[], bool] = (lambda: False) if listens else race_of_caller()
         self._cancel: asyncio.CancelledError | None = None
+        self._delivery: asyncio.Future[None] = execution.hold.loop.create_future()
 
-    async def _produce(self, begin: Json) -> Any:
-        inputs = await super()._produce(begin)
+    async def finish(self) -> Any:
+        journal = self.execution.journal
+        if journal.finished.get(self.name, {}).get("value") and self.name not in journal.cancelled:
+            self.execution.deliveries[this_task()] = self._delivery
+        try:
+            inputs = await super().finish()
+        finally:
+            self._delivery.set_result(None)
         if self._cancel:
             cancel_again(self._cancel)
         return inputs
@@ -128,7 +137,8 @@ class _InboxTask(_WaitTask):
             inbox = await execution.requests.read_inbox()
             if inbox["inputs"]:
                 await self._yield_to_results()
-            if self._has_lost():
+            if inbox["inputs"] and self._has_lost():
+                warn_of_held_message(self.name)
                 inbox = {"inputs": [], "events": []}
             if not inbox["inputs"] and not may_be_empty:
                 return None
@@ -139,6 +149,7 @@ class _InboxTask(_WaitTask):
             try:
                 if inbox["events"]:
                     self._cancel = await execution.writer.take(events)
+                    execution.deliveries[this_task()] = self._delivery
                 else:
                     await execution.writer.commit(events)
             except RunlogError as error:

@@ -8,8 +8,9 @@ from .._errors import RunlogError, describe
 from .._holding._gate import Gate
 from .._holding._leases import Hold
 from .._records._order import let_code_run
-from .._runtime._timeouts import has_timeout
+from .._runtime._timeouts import has_timeout, hides_timers
 from .._step import Attempt
+from .._warnings import warn_once
 from ._wait import Abandoned, OpenWaits, Surroundings, Wait, conditions_of
 from ._wait_requests import WaitRequests
 from ._watching import Watching
@@ -120,6 +121,8 @@ class Waits:
     def close(self) -> None:
         """Ends the task and its requests."""
         self._watching.stop()
+        if self._hold.slots:
+            self._hold.slots.watchers.discard(self._changed)
         if self._task:
             self._task.cancel()
 
@@ -134,7 +137,7 @@ class Waits:
             while not self._hold.stopped.done():
                 await let_code_run()
                 self._changed.clear()
-                timer = self._hold.loop.call_later(await self._look(), self._changed.set)
+                timer = self._hold.later(await self._look(), self._changed.set)
                 try:
                     await self._changed.wait()
                 finally:
@@ -226,6 +229,15 @@ class Waits:
             await let_code_run()  # a timeout that has just expired is no longer pending, and has not cancelled yet
             if self._changed.is_set():
                 return True
+            if hides_timers(hold):
+                if hold.has_lasting_host and hold.slots and hold.slots.free and not hold.draining:
+                    hold.slots.watchers.add(self._changed)
+                    return False
+                warn_once(
+                    "run %s waits without a host. This event loop hides its timers, so a timeout of asyncio around "
+                    "that wait does not expire. Use the options `wait` and `timeout`",
+                    hold.run_id,
+                )
             times = [wait.until for wait in waits if wait.until is not None]
             keys = (wait.call["key"] for wait in self._open.all() if wait.call)  # one may have ended just now
             conditions = conditions_of(keys, message=any(wait.message for wait in waits))

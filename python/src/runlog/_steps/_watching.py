@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from .._clock import Clock
 from .._cluster._nodes import POLL_TIME
 from .._events import Json
-from ._wait import OpenWaits, Wait, conditions_of
+from ._wait import OpenWaits, Wait, conditions_of, warn_of_held_message
 from ._wait_requests import WaitRequests
 
 _AFTER_NOTHING = 0.1  # a node that shuts down answers early
@@ -32,7 +32,7 @@ class Watching:
         if calls := {wait.call["key"]: wait for wait in new if wait.call}:
             states = await self._requests.create_children([wait.call for wait in new if wait.call])
             self._note_calls(states, calls)
-        if any(wait.message for wait in new) and await self._requests.has_message():
+        if any(wait.is_watched for wait in new) and await self._requests.has_message():
             self._note_message(new)
         for wait in new:
             wait.checked = True
@@ -60,7 +60,7 @@ class Watching:
 
         It raises what the last request has raised.
         """
-        inboxes = {wait for wait in self._waits.distinct() if wait.message}
+        inboxes = {wait for wait in self._waits.distinct() if wait.is_watched}
         is_needed = bool(inboxes or self._waits.running)
         if self._task and self._task.done():
             self._task.result()
@@ -84,7 +84,7 @@ class Watching:
 
     async def _ask(self, inboxes: Collection[Wait]) -> None:
         began = time.monotonic()
-        if not (conditions := conditions_of(self._waits.running, message=any(wait.message for wait in inboxes))):
+        if not (conditions := conditions_of(self._waits.running, message=any(wait.is_watched for wait in inboxes))):
             return  # an inbox has just lost its race
         answer = await self._requests.watch(conditions, POLL_TIME)
         self._note_calls(answer.get("calls") or (), self._waits.running)
@@ -106,3 +106,7 @@ class Watching:
         for wait in waits:
             if wait.message:
                 wait.happened = min(wait.happened, now, latest)
+            elif wait.is_deaf:
+                wait.has_missed = True
+                if not any(other.message for other in self._waits.distinct()):
+                    warn_of_held_message(wait.name)

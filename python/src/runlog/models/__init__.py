@@ -1,12 +1,12 @@
 """Makes any library durable that calls a model through httpx or httpx2.
 
-Give the library a `DurableTransport`, mark its tools with `durable_tool`, and begin each run with `history_for`.
+Give the library `transport_for(run)`, mark its tools with `durable_tool`, and begin each run with `history_for`.
 """
 
-from ._binding import bind_to_run
+from ._binding import bind_to_run, transport_for
 from ._failures import ModelError
 from ._history import history_for
 from ._tool import durable_tool, tool_key
 from ._transport import DurableTransport
 
-__all__ = ["DurableTransport", "ModelError", "bind_to_run", "durable_tool", "history_for", "tool_key"]
+__all__ = ["DurableTransport", "ModelError", "bind_to_run", "durable_tool", "history_for", "tool_key", "transport_for"]

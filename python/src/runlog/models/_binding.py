@@ -6,55 +6,113 @@ import functools
 import inspect
 from collections.abc import Awaitable, Callable
 from contextvars import Context
-from typing import Any, TypeVar, cast
+from datetime import timedelta
+from typing import Any, NoReturn, TypeVar, cast
 
 from .._errors import RunlogError
-from .._run import run_of_agent
-from .._runtime._progress import bound_run
+from .._options import with_checked_options
+from .._records._order import let_code_run
+from .._retry import Retry
+from .._run import Run, run_of_agent
+from .._runtime._progress import bound_to
 from .._runtime._threads import context_of_caller
-from ._transport import DurableTransport
+from .._step import Step, current_attempt
+from .._steps._scopes import current_framework
+from ._clients import Clients
+from ._transport import DurableTransport, error_response
 
 T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)
 
+_HERE: Any = object()  # not None, which `current_step` returns outside steps
+_STOPPED = "the run or the step of this job has stopped on this host"
+_shared_clients = Clients()
 
-def bind_to_run(job: T, /) -> T:
-    """Returns a function that works in the present run and step, whichever task or thread calls it.
 
-        await jobs.put(bind_to_run(lambda: openai.responses.create(model=model, input=prompt)))
+@with_checked_options
+def transport_for(
+    place: Run[Any] | Step,
+    transport: Any = None,
+    *,
+    retry: Retry | None = None,
+    timeout: float | timedelta | None = None,
+    silent: bool = False,
+    store_instructions: bool = False,
+) -> DurableTransport:
+    """Returns a transport whose requests belong to a run or a step, whichever task or thread sends them.
 
-    Call it inside the agent, for each job of a queue that runs share. If the queue is inside a library, bind the
-    DurableTransport and the tools that you give to that library. Do not use these in another step.
+        openai = AsyncOpenAI(http_client=httpx.AsyncClient(transport=transport_for(run)))
 
-    If the run stops, the function raises a RunlogError with the code `run_ended`, so the worker is not cancelled.
+    Inside a step, pass that step. In a tool, it is `runlog.current_step()`. After its end, the SDK gets the status 400.
+
+    The options are those of DurableTransport. You need not close the result: all share their connections, or use those
+    of `transport`, which they never close.
     """
+    durable = DurableTransport(
+        transport, retry=retry, timeout=timeout, silent=silent, store_instructions=store_instructions
+    )
+    durable._owns_clients = False
+    if transport is None:
+        durable._clients = _shared_clients
+    return bind_to_run(durable, place)
+
+
+def bind_to_run(job: T, place: Run[Any] | Step = _HERE, /) -> T:
+    """Returns a function that works in a run or a step, whichever task or thread calls it.
+
+        tools = [bind_to_run(charge, run)]
+
+    Inside a step, pass that step. The default is where the caller is. If the run stops, the function raises a
+    RunlogError with the code `run_ended`, so the worker of a queue is not cancelled.
+    """
+    context = context_of_caller() if place is _HERE else _context_of(place)
+    if not (run := context.get(run_of_agent)):
+        raise TypeError("give bind_to_run the run, or call it inside the agent")
+    context.run(bound_to.set, run if place is _HERE else place)
     if isinstance(job, DurableTransport):
         transport = copy.copy(job)
         for name in ("handle_request", "handle_async_request"):
-            setattr(transport, name, bind_to_run(getattr(job, name)))
+            setattr(transport, name, _bound(getattr(job, name), context, _refuse_request))
         return cast(T, transport)
     if not callable(job) or inspect.isgeneratorfunction(job) or inspect.isasyncgenfunction(job):
         raise TypeError("bind_to_run takes a DurableTransport, or a function that is no generator")
-    context = context_of_caller()
-    if not (run := context.get(run_of_agent)):
-        raise TypeError("call bind_to_run inside the agent, where it adds the job to the queue")
-    context.run(bound_run.set, run)
+    return cast(T, _bound(job, context, _refuse_job))
 
+
+def _context_of(place: Run[Any] | Step) -> Context:
+    """A caller who is in that place keeps the variables that the program has set there."""
+    if isinstance(place, Run):
+        context = place._execution.hold.context.copy()
+    elif isinstance(place, Step):
+        own, agent = place._work.context, place._work.writer.hold.context
+        is_in_own_run = own.get(run_of_agent) is agent[run_of_agent]  # a shared worker can have called the step
+        context = (own if is_in_own_run else agent).copy()
+        context.run(current_attempt.set, place._work)
+    else:
+        raise TypeError(f"the place of a transport or a function is a run or a step, not {type(place).__name__}")
+    caller = context_of_caller()
+    is_there = all(caller.get(one) is context.get(one) for one in (run_of_agent, current_attempt, current_framework))
+    return caller if is_there else context
+
+
+def _bound(job: Callable[..., Any], context: Context, refuse: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(job)
     def plain(*arguments: Any, **named: Any) -> Any:
         try:
             result = context.copy().run(job, *arguments, **named)
         except asyncio.CancelledError:
-            raise _stopped() from None
-        return _awaited_in(context.copy(), result) if inspect.isawaitable(result) else result
+            return refuse(*arguments)
+        if inspect.isawaitable(result):
+            return _awaited_in(context.copy(), result, lambda: refuse(*arguments))
+        return result
 
     @functools.wraps(job)
     async def asynchronous(*arguments: Any, **named: Any) -> Any:
         return await plain(*arguments, **named)
 
-    return cast(T, asynchronous if inspect.iscoroutinefunction(job) else plain)
+    return asynchronous if inspect.iscoroutinefunction(job) else plain
 
 
-async def _awaited_in(context: Context, work: Awaitable[Any]) -> Any:
+async def _awaited_in(context: Context, work: Awaitable[Any], refuse: Callable[[], Any]) -> Any:
     task = context.run(lambda: asyncio.ensure_future(work))
     try:
         await asyncio.wait([task])
@@ -63,9 +121,14 @@ async def _awaited_in(context: Context, work: Awaitable[Any]) -> Any:
         await asyncio.wait([task])
         raise
     if task.cancelled():
-        raise _stopped()
+        await let_code_run()  # a caller who belongs to the run gets its own cancel first
+        return refuse()
     return task.result()
 
 
-def _stopped() -> RunlogError:
-    return RunlogError("run_ended", "the run or the step of this job has stopped on this host")
+def _refuse_job(*_: object) -> NoReturn:
+    raise RunlogError("run_ended", _STOPPED) from None
+
+
+def _refuse_request(request: Any) -> Any:
+    return error_response(request, RunlogError("run_ended", _STOPPED))

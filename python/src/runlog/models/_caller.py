@@ -1,44 +1,53 @@
 """The way from the code of a library, in any thread, to the run of its agent."""
 
-import asyncio
-import concurrent.futures
+import weakref
 from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 from .._errors import RunlogError
+from .._holding._leases import Hold
 from .._run import Run, run_of_agent
-from .._runtime._threads import context_of_caller
-from ._owner import warn_outside_runs
+from .._runtime._progress import bound_to
+from .._runtime._threads import context_of_caller, running_loop, wait_in
+from .._step import current_attempt
+from .._steps._scopes import current_framework
+from .._warnings import warn_once
 
 T = TypeVar("T")
 
+ADVICE = "Name the run or the step with transport_for and bind_to_run"
+
+_last_unbound: weakref.ref[Hold] | None = None
+
 
 def run_of_caller() -> Run[Any] | None:
-    """Returns None outside agents."""
-    if not (run := context_of_caller().get(run_of_agent)):
-        warn_outside_runs()
+    """Returns None outside agents. It raises `run_ended` if the caller is bound to a step that has ended."""
+    context = context_of_caller()
+    run, attempt, place = context.get(run_of_agent), context.get(current_attempt), context.get(bound_to)
+    if attempt and attempt.returned and place is attempt.step:
+        raise RunlogError("run_ended", f"this call is bound to the step {attempt.name}, which has ended")
+    is_in_adapter = current_framework in context or (attempt and attempt.is_model_call)
+    if run and not place and not is_in_adapter and not run._execution.hold.stopped.done():
+        _note_unbound(run._execution.hold)
     return run
+
+
+def _note_unbound(hold: Hold) -> None:
+    global _last_unbound
+    other, _last_unbound = _last_unbound and _last_unbound(), weakref.ref(hold)
+    if other and other is not hold and not other.stopped.done():
+        warn_once("two open runs use unbound models or tools. A shared queue can mix up their answers. %s", ADVICE)
 
 
 def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str) -> T:
     """Does some work in the host's event loop, and blocks the caller's thread until then."""
     execution = run._execution
     refusal = execution.progress.refusal(None)  # then the event loop can end at any moment
-    if not refusal and _running_loop() is execution.hold.loop:
+    if not refusal and running_loop() is execution.hold.loop:
         # Libraries catch exceptions, and give those of tools to the model. This one must reach the programmer.
         detail = f"{what} is called in the event loop, where it cannot wait for a step. {advice}"
         refusal = execution.fail(RunlogError("blocking_call", f"{detail}, or call it through asyncio.to_thread"))
     if refusal:
         work.close()
         raise refusal
-    try:
-        return context_of_caller().run(asyncio.run_coroutine_threadsafe, work, execution.hold.loop).result()
-    except concurrent.futures.CancelledError:  # this is an Exception, so a library would catch it and go on
-        raise asyncio.CancelledError from None
-
-
-def _running_loop() -> asyncio.AbstractEventLoop | None:
-    try:
-        return asyncio.get_running_loop()
-    except RuntimeError:
-        return None
+    return context_of_caller().run(wait_in, execution.hold.loop, work)

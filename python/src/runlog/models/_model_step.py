@@ -23,7 +23,6 @@ from ._display import Display
 from ._earlier_calls import EarlierCall, EarlierCalls
 from ._failures import Reply
 from ._matching import let_equal_calls_begin
-from ._owner import check_owner
 from ._request import ModelRequest
 from ._scopes import Expected, Scopes
 from ._thinking import EarlierThinking, setup_of
@@ -86,7 +85,6 @@ def refuse_outside_steps(run: Run) -> None:
 
 async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
     """Returns the stored answer to a request. Call this in the host's event loop."""
-    await check_owner(run, request)
     execution = run._execution
     scopes = Scopes.of(execution)
     scope, is_silent = scopes.current(), settings.is_silent or scopes.is_in_tool()

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import json
 import sys
-import threading
 from collections.abc import Iterator
 from datetime import timedelta
 from typing import Any
@@ -17,23 +16,24 @@ from .._run import Run
 from .._runtime._calling import in_loop
 from .._runtime._threads import in_thread
 from .._times import timeout_of
-from ._caller import wait_for
+from ._caller import ADVICE, wait_for
+from ._clients import Clients
 from ._failures import ModelError, Reply, reply_to, unanswered
-from ._model_step import Exchange, Settings, answer, refuse_outside_steps, run_for_request
+from ._model_step import Exchange, Send, Settings, answer, refuse_outside_steps, run_for_request
 from ._request import ModelRequest, is_unread, may_ask_model, model_request
 from ._thinking import EarlierThinking
 
 _RETRY: Retry = {"attempts": 5, "delay": 0.5}
-_LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in the SDKs
+_PAUSE = 0.02  # before a refusal. A loop that catches it must not block the host
 
 _AnyTransport: Any = object  # type checkers must accept it as each of the four kinds of transports
 
 
 @with_checked_methods
 class DurableTransport(_AnyTransport):  # type: ignore[misc]
-    """Makes each request to a model a step of the current run.
+    """Makes each request to a model a step. Create it with `transport_for`.
 
-        openai = AsyncOpenAI(http_client=httpx.AsyncClient(transport=DurableTransport()))
+    The constructor's transport takes the run from the caller's context. In a shared queue, that can be another user's.
 
     It reads Chat Completions, Responses, Anthropic Messages and Gemini. Readers see text and reasoning at once. The SDK
     gets the answer when it is stored. Other requests, and requests outside a run, pass through. If a provider repeats
@@ -71,17 +71,16 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         backoff = Backoff(given.attempts, given.delay, given.when or _is_transient)
         stores = flag_of(store_instructions, "store_instructions")
         self._settings = Settings(backoff, timeout_of(timeout), silent, stores)
-        self._transport, self._lock = transport, threading.Lock()
-        self._clients: dict[tuple[str, Any], Any] = {}
+        self._clients, self._owns_clients = Clients(transport), True
 
     async def handle_async_request(self, request: Any) -> Any:
         """An asynchronous client calls this."""
-        client = self._client("AsyncClient", request)
-        run = may_ask_model(request) and run_for_request()
+        client = await self._clients.get_async(_package_of(request))
         try:
+            run = may_ask_model(request) and run_for_request()
             request, asked = _read(run, request, await request.aread()) if run else (request, None)
         except RunlogError as error:
-            return _response(request, reply_to(error))
+            return error_response(request, error)
         if not run or not asked:
             return await client.send(request, stream=True)
         caller = asyncio.get_running_loop()  # the connections belong to it
@@ -96,19 +95,19 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return reception.stored()
 
         try:
-            work = answer(run, asked, self._settings, lambda exchange: in_loop(caller, send(exchange)))
+            work = self._answer(run, asked, lambda exchange: in_loop(caller, send(exchange)))
             return _response(request, await run._on_host(work))
         except (StepFailed, RunlogError) as error:
-            return _response(request, reply_to(error))
+            return error_response(request, error)
 
     def handle_request(self, request: Any) -> Any:
         """A synchronous client calls this."""
-        client = self._client("Client", request)
-        run = may_ask_model(request) and run_for_request()
+        client = self._clients.get(_package_of(request), "Client")
         try:
+            run = may_ask_model(request) and run_for_request()
             request, asked = _read(run, request, request.read()) if run else (request, None)
         except RunlogError as error:
-            return _response(request, reply_to(error))
+            return error_response(request, error)
         if not run or not asked:
             return client.send(request, stream=True)
 
@@ -124,19 +123,19 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return reception.stored()
 
         try:
-            work = answer(run, asked, self._settings, lambda exchange: in_thread(lambda: send(exchange)))
+            work = self._answer(run, asked, lambda exchange: in_thread(lambda: send(exchange)))
             return _response(request, wait_for(run, work, "A synchronous client", "Use an asynchronous one"))
         except (StepFailed, RunlogError) as error:
-            return _response(request, reply_to(error))
+            return error_response(request, error)
 
     def close(self) -> None:
         """Closes the connections of synchronous clients."""
-        for client in self._take_clients("Client"):
+        for client in self._clients.take("Client") if self._owns_clients else ():
             client.close()
 
     async def aclose(self) -> None:
         """Closes the connections of asynchronous clients."""
-        for client in self._take_clients("AsyncClient"):
+        for client in self._clients.take("AsyncClient") if self._owns_clients else ():
             await client.aclose()
 
     def __enter__(self) -> "DurableTransport":
@@ -151,19 +150,16 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
 
-    def _client(self, kind: str, request: Any) -> Any:
-        """A client with a transport of its own ignores the proxies of the environment. This inner one follows them."""
-        http = _package_of(request)
-        with self._lock:
-            if (kind, http) not in self._clients:
-                self._clients[kind, http] = getattr(http, kind)(
-                    transport=self._transport, limits=http.Limits(**_LIMITS)
-                )
-            return self._clients[kind, http]
+    async def _answer(self, run: Run[Any], request: ModelRequest, send: Send) -> Reply:
+        if isinstance(run._execution.progress.refusal(None), RunlogError):  # a worker can outlive its run
+            await asyncio.sleep(_PAUSE)
+            raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
+        return await answer(run, request, self._settings, send)
 
-    def _take_clients(self, kind: str) -> list[Any]:
-        with self._lock:
-            return [self._clients.pop(key) for key in [*self._clients] if key[0] == kind]
+
+def error_response(request: Any, error: Exception) -> Any:
+    """Returns an answer after which an SDK does not repeat its request."""
+    return _response(request, reply_to(error))
 
 
 def _package_of(request: Any) -> Any:

@@ -24,7 +24,8 @@ _SCRIPT_ADVICE = (
 )
 _RULES_ADVICE = (
     "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that later "
-    "code reads? Does code outside steps use the clock, a random number, or an order that changes?"
+    "code reads? Does code outside steps use the clock, a random number, or an order that changes? Does a "
+    "step use transport_for(run) or bind_to_run(fn, run)? Give them the step."
 )
 
 

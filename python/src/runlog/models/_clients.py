@@ -1,0 +1,54 @@
+"""The clients that send a transport's requests. Unlike the client around the transport, they follow `HTTPS_PROXY`."""
+
+import os
+import threading
+from collections.abc import AsyncGenerator
+from http.cookiejar import CookieJar, DefaultCookiePolicy
+from typing import Any
+
+from .._runtime._threads import running_loop
+
+_LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in the SDKs
+
+
+class Clients:
+    """Has one client of each class for each process and event loop, because connections belong to these."""
+
+    def __init__(self, transport: Any = None) -> None:
+        self._transport, self._lock = transport, threading.Lock()
+        self._clients: dict[tuple[Any, str, Any, int], Any] = {}
+
+    def get(self, http: Any, kind: str) -> Any:
+        """Returns a `Client` or an `AsyncClient` of httpx or httpx2."""
+        key = self._loop_for(kind), kind, http, os.getpid()
+        with self._lock:
+            if key not in self._clients or self._clients[key].is_closed:
+                self._clients = {old: one for old, one in self._clients.items() if not (old[0] and old[0].is_closed())}
+                no_cookies = CookieJar(DefaultCookiePolicy(allowed_domains=[]))  # a redirect would get those of others
+                limits = http.Limits(**_LIMITS)
+                self._clients[key] = getattr(http, kind)(transport=self._transport, limits=limits, cookies=no_cookies)
+            return self._clients[key]
+
+    async def get_async(self, http: Any) -> Any:
+        """Returns an `AsyncClient` that closes its connections at the end of the event loop."""
+        client = self.get(http, "AsyncClient")
+        if self._loop_for("AsyncClient") and not hasattr(client, "closing"):
+            client.closing = _close_with_loop(client)
+            await anext(client.closing)
+        return client
+
+    def take(self, kind: str) -> list[Any]:
+        """Returns the clients that the caller can close, and forgets them."""
+        with self._lock:
+            return [self._clients.pop(key) for key in [*self._clients] if key[:2] == (self._loop_for(kind), kind)]
+
+    def _loop_for(self, kind: str) -> object:
+        return running_loop() if kind == "AsyncClient" and self._transport is None else None
+
+
+async def _close_with_loop(client: Any) -> AsyncGenerator[None, None]:
+    """asyncio.run closes all generators at its end."""
+    try:
+        yield
+    finally:
+        await client.aclose()
