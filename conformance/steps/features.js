@@ -106,4 +106,4 @@ export const features = [
 ];
 
 /** The methods that only Python has, and what JavaScript uses for the same work. */
-export const onlyPython = { "Client.append": "log.record", "Client.transcript": "log.history" };
+export const onlyPython = { "Client.append": "log.record", "Client.transcript": "log.history", "Run.race": "Promise.race" };
