@@ -5,6 +5,7 @@ import { readQuestion } from "./src/cluster/history.js";
 import { RunlogError } from "./src/error.js";
 import { Claims } from "./src/holding/claims.js";
 import { avoidSilentNodes, endsInTime } from "./src/holding/drain.js";
+import { givenUp } from "./src/holding/hold.js";
 import { Leases, drop } from "./src/holding/leases.js";
 import { check } from "./src/hosting/check.js";
 import { recordRun } from "./src/hosting/recording.js";
@@ -13,7 +14,7 @@ import { Refusal, Wakes, respond, tooLate } from "./src/hosting/wakes.js";
 import { checkCount, checkDuration, checkTakeover, flagOf, wrong } from "./src/options/checks.js";
 import { checkOptions, warnOfOptions } from "./src/options/names.js";
 import { pause, settlesWithin } from "./src/platform/pause.js";
-import { shared } from "./src/platform/signals.js";
+import { onAbort, shared } from "./src/platform/signals.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { Steps } from "./src/steps/steps.js";
 
@@ -106,10 +107,7 @@ export class Runlog extends PageClient {
    * @param {(steps: Steps) => Promise<object>} [more] returns further members of the agent's context
    */
   _start(hold, source, options, more) {
-    const { signal } = options;
-    const release = () => hold.stop(new RunlogError("released", "the caller gave the run up", { cause: signal?.reason }));
-    signal?.addEventListener("abort", release, { once: true });
-    if (signal?.aborted) release();
+    const unfollow = onAbort(options.signal, (cause) => hold.stop(givenUp(cause)));
     const { epoch, takenOver, createdBy, scheduledAt, agent, metadata = {} } = hold;
     const { runId, threadId, retryOf } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId, retryOf: hold.retryOf });
     const maxTakeovers = hold.served ? Infinity : this.#settings.maxTakeovers;
@@ -122,7 +120,7 @@ export class Runlog extends PageClient {
     const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, scheduledAt, agent, metadata, tail: hold.tail, history, ...steps.context() };
     const start = () => (typeof source === "function" ? steps.call(steps.spans.around(source), async () => ({ ...context, ...(await more?.(steps)) })) : source);
     const done = recordRun(this._nodes, hold, steps, start, { ...options, maxCutOffs, tenant: this._tenant }).finally(() => {
-      signal?.removeEventListener("abort", release);
+      unfollow();
       drop(hold);
     });
     return { runId, threadId, epoch, takenOver, signal: hold.signal, done };

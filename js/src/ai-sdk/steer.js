@@ -1,9 +1,10 @@
 // What the user says during an answer reaches the next call of the model.
 import { turn } from "../platform/pause.js";
+import { perObject } from "../platform/per-object.js";
 import { toModelMessages } from "./model-messages.js";
 
-/** The messages that loops have taken, for a later loop of the same scope. @type {WeakMap<object, Array<Record<string, any>>>} */
-const takenIn = new WeakMap();
+/** The messages that loops have taken, for a later loop of the same scope. @type {(scope: object) => Array<Record<string, any>>} */
+const takenIn = perObject(() => []);
 
 /** Steering reads the inbox before the model calls of one loop. */
 export class Steering {
@@ -25,7 +26,7 @@ export class Steering {
     this.#run = run;
     this.#loop = loop;
     this.#options = options;
-    takenIn.set(loop.scope, (this.taken = takenIn.get(loop.scope) ?? []));
+    this.taken = takenIn(loop.scope);
   }
 
   /**

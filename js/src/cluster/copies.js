@@ -3,6 +3,7 @@
 import { RunlogError, hasCode } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { settlesWithin, unlessAborted } from "../platform/pause.js";
+import { perObject } from "../platform/per-object.js";
 import { runPath, threadPath } from "./nodes.js";
 import { follow, tail } from "./tail.js";
 
@@ -22,18 +23,8 @@ const digestsInRequest = 100;
 /** A reader waits so long for the attachments that another one loads. In a serverless function, that other one may never end. */
 const sharedMs = 300_000;
 
-/** @type {WeakMap<Nodes, Copies>} */
-const clients = new WeakMap();
-
-/**
- * copiesOf returns the copies of a client.
- * @param {Nodes} nodes
- */
-export function copiesOf(nodes) {
-  const copies = clients.get(nodes) ?? new Copies(nodes);
-  clients.set(nodes, copies);
-  return copies;
-}
+/** copiesOf returns the copies of a client. */
+export const copiesOf = perObject((/** @type {Nodes} */ nodes) => new Copies(nodes));
 
 /** Copies has the threads that a client has read last. All ids are those of the cluster. */
 class Copies {

@@ -1,4 +1,5 @@
 // Requests with node:http. In Node.js, `fetch` and web streams need several times as much CPU.
+import { perObject } from "../platform/per-object.js";
 
 /**
  * @typedef {Object} Answer the part of a Response that this package uses
@@ -31,15 +32,10 @@ export const isNodesFetch = (fetch) =>
   typeof fetch === "function" && runtime.process?.getBuiltinModule !== undefined && Function.prototype.toString.call(fetch).includes("internal/deps/undici");
 
 const dispatcherKeys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
-/** @type {WeakMap<object, boolean>} */
-const plainDispatchers = new WeakMap();
+const isKnownAsPlain = perObject(isPlain);
 
 /** hasOwnDispatcher reports whether the program has configured `fetch`: with `setGlobalDispatcher`, or with a proxy from the environment. */
-export const hasOwnDispatcher = () => dispatcherKeys.some((key) => {
-  const dispatcher = runtime[key];
-  if (dispatcher && !plainDispatchers.has(dispatcher)) plainDispatchers.set(dispatcher, isPlain(dispatcher));
-  return dispatcher && !plainDispatchers.get(dispatcher);
-});
+export const hasOwnDispatcher = () => dispatcherKeys.some((key) => runtime[key] && !isKnownAsPlain(runtime[key]));
 
 /** isPlain reports whether a dispatcher is the one that undici makes by itself. In doubt, it is not. @param {any} dispatcher */
 function isPlain(dispatcher) {

@@ -1,5 +1,6 @@
 import { RunlogError } from "../error.js";
 import { pause } from "../platform/pause.js";
+import { onAbort } from "../platform/signals.js";
 import { traceHeader } from "../platform/tracing.js";
 import { warnOnce } from "../warnings.js";
 import { warnOfKeyInPage } from "./access.js";
@@ -309,9 +310,8 @@ class Attempt {
   onAbort;
   /** Whether the answer has not begun in time. */
   late = false;
-  #caller;
   #timer;
-  #stop = () => this.abort(this.#caller?.reason);
+  #unfollow;
 
   /**
    * @param {AbortSignal | undefined} caller
@@ -322,12 +322,11 @@ class Attempt {
   constructor(caller, ms, at, polls) {
     this.at = at;
     this.polls = polls;
-    this.#caller = caller;
     this.#timer = setTimeout(() => {
       this.late = true;
       this.abort(new Error(`no answer within ${ms} ms`));
     }, ms);
-    caller?.addEventListener("abort", this.#stop, { once: true });
+    this.#unfollow = onAbort(caller, (why) => this.abort(why));
   }
 
   get signal() {
@@ -364,13 +363,13 @@ class Attempt {
 
   /** release frees what a kept attempt uses. */
   release() {
-    this.#caller?.removeEventListener("abort", this.#stop);
+    this.#unfollow();
     this.abort(unneeded);
   }
 
   answered() {
     clearTimeout(this.#timer);
-    this.#caller?.removeEventListener("abort", this.#stop);
+    this.#unfollow();
   }
 }
 

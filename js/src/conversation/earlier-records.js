@@ -1,15 +1,15 @@
 // The step records of the earlier runs of a branch. They have what the conversation does not show.
 import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
+import { Cache } from "../platform/cache.js";
+import { perObject } from "../platform/per-object.js";
 import { warnOnce } from "../warnings.js";
 
 /** @typedef {Record<string, any>} Json */
 
-/** A client keeps about so many characters of what it has read. Each later turn needs it again. */
-const memoryChars = 32 << 20, entryChars = 200;
-
-/** The least recently used text comes first. @type {WeakMap<object, { texts: Map<string, string>, chars: number }>} */
-const memories = new WeakMap();
+/** What a client has read. Each later turn needs it again. @type {(nodes: object) => Cache<string>} */
+const cacheOf = perObject(() => new Cache());
+const entryChars = 200;
 
 /** EarlierRecords reads for the host of one run. */
 export class EarlierRecords {
@@ -47,16 +47,9 @@ export class EarlierRecords {
    * @returns {Promise<T>}
    */
   async once(key, find) {
-    const memory = memories.get(this.#nodes) ?? { texts: new Map(), chars: 0 }, { texts } = memory;
-    memories.set(this.#nodes, memory);
-    const text = texts.get(key) ?? JSON.stringify((await find()) ?? null);
-    const forget = (/** @type {string} */ old) => {
-      if (texts.has(old)) memory.chars -= texts.get(old).length + entryChars;
-      texts.delete(old);
-    };
-    forget(key);
-    texts.set(key, text);
-    for (memory.chars += text.length + entryChars; memory.chars > memoryChars; ) forget(texts.keys().next().value);
+    const cache = cacheOf(this.#nodes);
+    const text = cache.get(key) ?? JSON.stringify((await find()) ?? null);
+    cache.set(key, text, text.length + entryChars);
     return JSON.parse(text);
   }
 

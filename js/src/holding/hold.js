@@ -341,6 +341,9 @@ export const isRefusedEvent = (error) => !(error instanceof CallInDoubt) && hasC
 /** @param {string} runId */
 export const cancelled = (runId) => new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);
 
+/** @param {unknown} cause the reason of the caller's signal */
+export const givenUp = (cause) => new RunlogError("released", "the caller gave the run up", { cause });
+
 /**
  * outlasted returns the error of a run that one serverless invocation after the other has cut off.
  * @param {string} what

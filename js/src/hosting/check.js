@@ -9,7 +9,7 @@ import { Hold } from "../holding/hold.js";
 import { Seats } from "../holding/seats.js";
 import { checkCount, wrong } from "../options/checks.js";
 import { pause } from "../platform/pause.js";
-import { sharedController } from "../platform/signals.js";
+import { abortWith, sharedController } from "../platform/signals.js";
 import { textOf } from "../steps/errors.js";
 
 /**
@@ -39,8 +39,7 @@ export async function check(log, agent, options) {
   const { signal } = options, max = options.max ?? Infinity;
   if (max !== Infinity) checkCount("max", max);
   signal?.throwIfAborted();
-  const stop = sharedController(), abort = () => stop.abort(signal?.reason);
-  signal?.addEventListener("abort", abort);
+  const stop = sharedController(), unfollow = abortWith(signal, stop);
 
   const runs = openRuns(log, { ...options, max, signal: stop.signal });
   /** @type {Array<Promise<Diverged | undefined | void>>} */
@@ -55,7 +54,7 @@ export async function check(log, agent, options) {
   };
   await Promise.all(Array.from({ length: lanes }, () => lane().catch((error) => stop.abort(error))));
   const diverged = (await Promise.all(verdicts)).flatMap((verdict) => verdict ?? []);
-  signal?.removeEventListener("abort", abort);
+  unfollow();
   stop.signal.throwIfAborted();
   return { checked: verdicts.length, diverged };
 }

@@ -5,6 +5,7 @@ import { stepRecord } from "../events.js";
 import { isRefusedEvent, outlasted } from "../holding/hold.js";
 import { checkOneAppend, write } from "../holding/written.js";
 import { pause, unlessAborted } from "../platform/pause.js";
+import { onAbort } from "../platform/signals.js";
 import { errorEvent } from "../records/ending.js";
 import { agentFailureOf } from "../records/failure.js";
 import { afterEarlierHosts } from "../sources/continuation.js";
@@ -85,9 +86,7 @@ async function endSteps(hold, steps, called, showsResult) {
 async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "replay", maxCutOffs = Infinity }) {
   /** @type {Queue<string>} */
   const queue = new Queue(ahead);
-  const stop = () => queue.fail(hold.signal.reason);
-  hold.signal.addEventListener("abort", stop, { once: true });
-  if (hold.signal.aborted) stop();
+  const unfollow = onAbort(hold.signal, (reason) => queue.fail(reason));
 
   /** @type {AsyncIterator<any> | Iterator<any> | undefined} */
   let iterator;
@@ -134,7 +133,7 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
     if (!hold.signal.aborted && isRefusedEvent(error)) return fail(hold, error).catch((e) => leave(nodes, hold, e));
     return leave(nodes, hold, error);
   } finally {
-    hold.signal.removeEventListener("abort", stop);
+    unfollow();
   }
 }
 

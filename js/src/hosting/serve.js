@@ -1,10 +1,11 @@
 import { readInput, readMessages } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
-import { RunlogError, hasCode } from "../error.js";
+import { hasCode } from "../error.js";
+import { givenUp } from "../holding/hold.js";
 import { drop } from "../holding/leases.js";
 import { Seats } from "../holding/seats.js";
 import { pause, turn } from "../platform/pause.js";
-import { shared } from "../platform/signals.js";
+import { onAbort, shared } from "../platform/signals.js";
 
 /**
  * @typedef {import("../holding/claims.js").Claimed} Claimed
@@ -53,13 +54,10 @@ export class Serving {
 
   /** run claims and answers runs. It settles when it claims no more, and all its runs have ended or were given up. */
   async run() {
-    const signal = shared(this.#options.signal);
-    const abort = () => {
+    const unfollow = onAbort(shared(this.#options.signal), (cause) => {
       this.stop();
-      for (const hold of this.#runs.keys()) hold.stop(new RunlogError("released", "the caller gave the run up", { cause: signal?.reason }));
-    };
-    signal?.addEventListener("abort", abort, { once: true });
-    if (signal?.aborted) abort();
+      for (const hold of this.#runs.keys()) hold.stop(givenUp(cause));
+    });
     try {
       await this.#claims.possible(this.#stop.signal);
       this.#lastWork = performance.now();
@@ -67,7 +65,7 @@ export class Serving {
     } finally {
       await Promise.all(this.#runs.values());
       await this.#claims.leave();
-      signal?.removeEventListener("abort", abort);
+      unfollow();
     }
   }
 

@@ -3,6 +3,7 @@ import { asSent } from "../cluster/history.js";
 import { shortIdOf } from "../conversation/call-ids.js";
 import { hasCode } from "../error.js";
 import { resultEvent } from "../events.js";
+import { perObject } from "../platform/per-object.js";
 import { workingAgents } from "../runtime/working-agents.js";
 import { StepFailed } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
@@ -26,16 +27,14 @@ const states = /** @type {const} */ (["denied", "pending", "approved", "cancelle
 
 const lateResult = "[An earlier tool call has now got its result.]";
 
-/** @type {WeakMap<Steps, Promise<EarlierCall[]>>} */
-const runs = new WeakMap();
+const readCallsOnce = perObject(readCalls);
 
 /**
  * earlierCallsOf returns the calls of earlier runs that a run may answer, those of the newest message first.
  * @param {Steps} steps
  */
 export function earlierCallsOf(steps) {
-  const calls = runs.get(steps) ?? readCalls(steps).catch((error) => (hasCode(error, "forbidden") ? [] : Promise.reject(error))); // a ticket can be for one run
-  runs.set(steps, calls);
+  const calls = readCallsOnce(steps).catch((error) => (hasCode(error, "forbidden") ? [] : Promise.reject(error))); // a ticket can be for one run
   void steps.track(calls); // the agent need not await its tool
   return steps.keep(() => calls);
 }

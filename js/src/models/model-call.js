@@ -1,6 +1,6 @@
 import { markOf } from "../conversation/attachments.js";
-import { pause } from "../platform/pause.js";
-import { shared, sharedController } from "../platform/signals.js";
+import { longestTimerMs, pause } from "../platform/pause.js";
+import { abortWith, shared, sharedController } from "../platform/signals.js";
 import { withTexts } from "../records/shared-texts.js";
 import { isJob } from "../runtime/current.js";
 import { StepFailed, textOf } from "../steps/errors.js";
@@ -23,8 +23,6 @@ import { closeCalls, expectCalls, isInTool } from "./tools.js";
 
 /** A new host waits this much longer than the earlier one for the library to abort a request. */
 const abortGraceMs = 1000;
-/** `setTimeout` fires at once after a longer time. */
-const longestTimerMs = 2 ** 31 - 1;
 
 /**
  * ModelCall is one request of a library, as a step. The library gets the body only when it is stored, because it cannot take back half
@@ -56,7 +54,7 @@ export class ModelCall {
   #own;
 
   /**
-   * @param {{ steps: import("../steps/steps.js").Steps, scope: import("../steps/scope.js").Scope }} caller
+   * @param {import("./binding.js").Caller} caller
    * @param {import("./request.js").ModelRequest} request
    * @param {(signal: AbortSignal) => Promise<Response>} send
    * @param {Settings} settings
@@ -72,7 +70,7 @@ export class ModelCall {
 
   /** @returns {Promise<Response>} */
   start() {
-    const unfollow = follow(this.#unwanted, shared(this.#request.signal));
+    const unfollow = abortWith(shared(this.#request.signal), this.#unwanted);
     return new Promise((respond, reject) => {
       this.#respond = respond;
       this.#step().then((answer) => this.#deliver(this.#own ?? answer), (error) => this.#fail(error))
@@ -102,7 +100,7 @@ export class ModelCall {
   /** @param {import("../steps/attempt.js").Attempt} attempt @param {object[]} results that tools owe */
   async #ask(attempt, results) {
     const request = this.#request, { timeoutMs } = this.#settings, stop = new AbortController();
-    const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => follow(stop, signal));
+    const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => abortWith(signal, stop));
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
     for (const result of results.splice(0)) this.#steps.stream(result); // the log drops one that it has
     attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents, request.model, this.#steps.expectedModels);
@@ -172,7 +170,7 @@ export class ModelCall {
     const scope = this.#scope, { signal } = this.#unwanted;
     if (hadHead) this.#open();
     if (hadHead || scope.past.attemptsOf(scope.nextName(this.#name)) === 0) {
-      const unfollow = follow(this.#unwanted, scope.signal);
+      const unfollow = abortWith(scope.signal, this.#unwanted);
       await pause(this.#tookMs + abortGraceMs, signal).finally(unfollow);
     }
     throw signal.aborted ? signal.reason : new DOMException("The request was aborted on an earlier host.", "AbortError");
@@ -203,16 +201,4 @@ export class ModelCall {
     for (const event of events) this.#stream?.enqueue(encoder.encode(event));
     this.#stream?.close();
   }
-}
-
-/**
- * follow aborts a controller with a signal, until the returned function is called.
- * @param {AbortController} controller
- * @param {AbortSignal | undefined} signal
- */
-function follow(controller, signal) {
-  const abort = () => controller.abort(signal?.reason);
-  if (signal?.aborted) abort();
-  signal?.addEventListener("abort", abort, { once: true });
-  return () => signal?.removeEventListener("abort", abort);
 }

@@ -2,6 +2,7 @@
 // and although parallel calls come in no fixed order.
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/pause.js";
+import { perObject } from "../platform/per-object.js";
 import { warnOnce } from "../warnings.js";
 import { failRun } from "./failure.js";
 
@@ -55,15 +56,8 @@ const nameOf = (digests) => ["model", ...(digests[2] === digests[3] ? digests.sl
  */
 const fit = (a, b) => [...a, "end"].findIndex((one, at) => one !== b[at]);
 
-/** @type {WeakMap<Scope, Names>} */
-const scopes = new WeakMap();
-
-/** namesIn returns the names of a scope that is ready. @param {Scope} scope */
-export function namesIn(scope) {
-  const names = scopes.get(scope) ?? new Names(scope);
-  scopes.set(scope, names);
-  return names;
-}
+/** namesIn returns the names of a scope that is ready. */
+export const namesIn = perObject((/** @type {Scope} */ scope) => new Names(scope));
 
 /** Names decides which recorded call of a scope a request is. If it cannot tell, the run diverges. */
 class Names {

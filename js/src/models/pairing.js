@@ -1,5 +1,6 @@
 // If a tool cannot tell which call it answers, the next request does: it has the result of each call.
 import { resultEvent } from "../events.js";
+import { perObject } from "../platform/per-object.js";
 import { canonical } from "./format.js";
 
 /** The calls of one run. */
@@ -31,12 +32,5 @@ class Pairing {
   }
 }
 
-/** @type {WeakMap<object, Pairing>} */
-const runs = new WeakMap();
-
-/** @param {object} steps */
-export function pairingOf(steps) {
-  const pairing = runs.get(steps) ?? new Pairing();
-  runs.set(steps, pairing);
-  return pairing;
-}
+/** pairingOf takes the steps of a run. */
+export const pairingOf = perObject(() => new Pairing());

@@ -2,6 +2,7 @@
 // in another form than the conversation has, for example the error of a tool. Every later run of the thread would then fail.
 // The signature also covers the system prompt and the tools, which a clock or a deploy changes. Only the next request shows those.
 import { digest } from "../platform/digest.js";
+import { perObject } from "../platform/per-object.js";
 import { canonical, objectsIn, textIn } from "./format.js";
 
 /** @typedef {import("./format.js").Json} Json */
@@ -30,9 +31,9 @@ function continued(before, { role, type, text, source, id, name, input, tool_use
 
 /**
  * The digests of the conversations that Anthropic keeps, by the id of their last answer.
- * @type {WeakMap<object, Map<string, { all: Promise<string>, setup: string }>>}
+ * @type {(scope: object) => Map<string, { all: Promise<string>, setup: string }>}
  */
-const threads = new WeakMap();
+const threadsIn = perObject(() => new Map());
 
 /**
  * digestOf returns the digest of the messages of a request, with those of the thread that it continues.
@@ -41,7 +42,7 @@ const threads = new WeakMap();
  */
 async function digestOf(scope, { messages, thread }) {
   const previous = thread?.previous_message_id;
-  let all = previous ? ((await threads.get(scope)?.get(previous)?.all) ?? "unknown") : "";
+  let all = previous ? ((await threadsIn(scope).get(previous)?.all) ?? "unknown") : "";
   for (const block of blocksOf(messages)) all = await continued(all, block);
   return all;
 }
@@ -54,7 +55,7 @@ const setupOf = ({ system, tools }) => digest(canonical([textIn(system), objects
  * @param {object} scope
  * @param {Json} request
  */
-export const setupIn = (scope, request) => threads.get(scope)?.get(request.thread?.previous_message_id)?.setup ?? setupOf(request);
+export const setupIn = (scope, request) => threadsIn(scope).get(request.thread?.previous_message_id)?.setup ?? setupOf(request);
 
 /**
  * signedIn returns the metadata for the thinking of an answer, by signature. It has the digests of what that is signed with.
@@ -94,7 +95,7 @@ async function* thinkingIn(messages, all) {
 export function continueThread(scope, request, { id, content }, setup) {
   if (!request.thread) return;
   const all = digestOf(scope, { ...request, messages: [...request.messages, { role: "assistant", content }] });
-  threads.set(scope, (threads.get(scope) ?? new Map()).set(id, { all, setup }));
+  threadsIn(scope).set(id, { all, setup });
 }
 
 /** @param {Json[]} messages */
@@ -123,8 +124,8 @@ const without = (messages, isUnwanted) => messages.flatMap((message) => {
 const bySignature = (conversation, key) => new Map(conversation.map(({ encryptedValue, metadata }) =>
   [encryptedValue ?? metadata?.["ai-sdk"]?.providerMetadata?.anthropic?.redactedData, metadata?.[key]]));
 
-/** For each run, the thinking of its history and of other setups, with the setups that it was signed with. @type {WeakMap<object, Map<string, string | undefined>>} */
-const histories = new WeakMap();
+/** For each run, the thinking of its history and of other setups, with the setups that it was signed with. @type {(steps: object) => Map<string, string | undefined>} */
+const setupsOf = perObject(() => new Map());
 
 /**
  * expectThinking says that the requests of a run can have the thinking of an export.
@@ -133,9 +134,8 @@ const histories = new WeakMap();
  * @param {Json[]} conversation the same as AG-UI messages
  */
 export function expectThinking(steps, exported, conversation) {
-  const setups = bySignature(conversation, signedWithKey), known = histories.get(steps) ?? new Map();
-  for (const { signature, data } of blocksOf(exported).filter(isThinking)) known.set(signature ?? data, setups.get(signature ?? data));
-  histories.set(steps, known);
+  const setups = bySignature(conversation, signedWithKey);
+  for (const { signature, data } of blocksOf(exported).filter(isThinking)) setupsOf(steps).set(signature ?? data, setups.get(signature ?? data));
 }
 
 /**
@@ -144,9 +144,7 @@ export function expectThinking(steps, exported, conversation) {
  * @param {Json} answer
  */
 export function expectStale(steps, { content }) {
-  const known = histories.get(steps) ?? new Map();
-  for (const { signature, data } of objectsIn(content).filter(isThinking)) known.set(signature ?? data, "stale");
-  histories.set(steps, known);
+  for (const { signature, data } of objectsIn(content).filter(isThinking)) setupsOf(steps).set(signature ?? data, "stale");
 }
 
 /**
@@ -156,8 +154,8 @@ export function expectStale(steps, { content }) {
  * @returns {Promise<{ body: Json, changes?: RequestInit }>}
  */
 export async function withoutStaleThinking(steps, { body, headers: given }) {
-  const setups = histories.get(steps);
-  if (!setups || given.get("authorization")?.startsWith("AWS4-")) return { body }; // that signature covers the body
+  const setups = setupsOf(steps);
+  if (setups.size === 0 || given.get("authorization")?.startsWith("AWS4-")) return { body }; // that signature covers the body
   const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data), setup = await setupOf(body);
   if (blocksOf(body.messages).filter(isEarlier).every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)) return { body };
   const fresh = { ...body, messages: without(body.messages, isEarlier) }, headers = new Headers(given);

@@ -5,6 +5,7 @@ import { RunlogError } from "../error.js";
 import { interruptedResult } from "../events.js";
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/pause.js";
+import { perObject } from "../platform/per-object.js";
 import { stepOptionsOf, workOf } from "../steps/arguments.js";
 import { StepInterrupted } from "../steps/errors.js";
 import { markMember } from "../steps/scope.js";
@@ -38,16 +39,9 @@ const durableNames = new Set();
 
 /**
  * The calls of each scope, those of the newest answer first. Other scopes do not see them, because a new host skips finished steps, and
- * would find other calls. @type {WeakMap<Scope, { expected: Expected[], begun: Set<string> }>}
+ * would find other calls. @type {(scope: Scope) => { expected: Expected[], begun: Set<string> }}
  */
-const scopes = new WeakMap();
-
-/** @param {Scope} scope */
-function callsOf(scope) {
-  const calls = scopes.get(scope) ?? { expected: [], begun: new Set() };
-  scopes.set(scope, calls);
-  return calls;
-}
+const callsOf = perObject(() => ({ expected: [], begun: new Set() }));
 
 /**
  * expectCalls takes the calls of an answer, and resolves when the library may get that. The tools of parallel agents could not tell

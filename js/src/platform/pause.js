@@ -1,3 +1,5 @@
+import { onAbort } from "./signals.js";
+
 /**
  * pause resolves after some time, or at once when the signal aborts.
  * @param {number} ms
@@ -26,15 +28,12 @@ export function pause(ms, signal) {
  */
 export function unlessAborted(promise, signal) {
   return new Promise((resolve, reject) => {
-    const abort = () => reject(signal.reason);
-    signal.addEventListener("abort", abort, { once: true });
-    if (signal.aborted) abort();
-    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+    promise.then(resolve, reject).finally(onAbort(signal, reject));
   });
 }
 
 /** A timer with a longer time fires at once. */
-const longestMs = 2 ** 31 - 1;
+export const longestTimerMs = 2 ** 31 - 1;
 
 /**
  * settlesWithin waits for a promise, but only for some time. It reports whether that was enough.
@@ -44,7 +43,7 @@ const longestMs = 2 ** 31 - 1;
 export async function settlesWithin(promise, ms) {
   const settled = new AbortController(), end = () => settled.abort();
   promise.then(end, end);
-  await pause(Math.min(Math.max(ms, 0), longestMs), settled.signal);
+  await pause(Math.min(Math.max(ms, 0), longestTimerMs), settled.signal);
   return settled.signal.aborted;
 }
 

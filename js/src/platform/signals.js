@@ -1,3 +1,5 @@
+import { perObject } from "./per-object.js";
+
 // Node.js warns of a leak when a signal has more than ten listeners. Each parallel tool and request of a run adds one.
 const events = /** @type {any} */ (globalThis).process?.getBuiltinModule?.("node:events");
 
@@ -8,8 +10,27 @@ export function sharedController() {
   return controller;
 }
 
-/** @type {WeakMap<AbortSignal, AbortController[]>} */
-const children = new WeakMap();
+/**
+ * onAbort calls a function when a signal aborts, or at once if it has. It returns the function that stops listening.
+ * @param {AbortSignal | null | undefined} signal
+ * @param {(reason: any) => void} react
+ */
+export function onAbort(signal, react) {
+  const listener = () => react(signal?.reason);
+  if (signal?.aborted) listener();
+  else signal?.addEventListener("abort", listener, { once: true });
+  return () => signal?.removeEventListener("abort", listener);
+}
+
+/** abortWith is `onAbort` for a controller. @param {AbortSignal | undefined} signal @param {AbortController} controller */
+export const abortWith = (signal, controller) => onAbort(signal, (reason) => controller.abort(reason));
+
+const childrenOf = perObject((/** @type {AbortSignal} */ parent) => {
+  /** @type {AbortController[]} */
+  const children = [];
+  onAbort(parent, (reason) => children.splice(0).forEach((child) => child.abort(reason)));
+  return children;
+});
 
 /**
  * childController returns a controller that also aborts with a signal of a run. It lives as long as that signal. In Node.js 20, a
@@ -19,16 +40,11 @@ const children = new WeakMap();
 export function childController(parent) {
   const child = sharedController();
   if (parent.aborted) child.abort(parent.reason);
-  if (!children.has(parent)) {
-    children.set(parent, []);
-    parent.addEventListener("abort", () => children.get(parent)?.splice(0).forEach((each) => each.abort(parent.reason)), { once: true });
-  }
-  children.get(parent)?.push(child);
+  else childrenOf(parent).push(child);
   return child;
 }
 
-/** @type {WeakMap<AbortSignal, AbortSignal>} */
-const followers = new WeakMap();
+const followerOf = perObject(childController);
 
 /**
  * shared returns a signal that aborts with a caller's signal. All its users together add one listener to that.
@@ -36,12 +52,4 @@ const followers = new WeakMap();
  * @param {Signal} signal
  * @returns {Signal}
  */
-export function shared(signal) {
-  if (!signal || signal.aborted) return signal;
-  if (!followers.has(signal)) {
-    const follower = sharedController();
-    signal.addEventListener("abort", () => follower.abort(signal.reason), { once: true });
-    followers.set(signal, follower.signal);
-  }
-  return /** @type {Signal} */ (followers.get(signal));
-}
+export const shared = (signal) => (!signal || signal.aborted ? signal : /** @type {Signal} */ (followerOf(signal).signal));

@@ -1,6 +1,6 @@
 // The order in which the code of one scope has called steps and got their results. A new host repeats it.
 import { RunlogError } from "../error.js";
-import { afterTurn, quickTurns, turn } from "../platform/pause.js";
+import { afterTurn, longestTimerMs, quickTurns, turn } from "../platform/pause.js";
 
 /**
  * @typedef {Object} Stored a step record of the scope
@@ -255,7 +255,7 @@ export class Order {
     if (this.#limit || this.#waiting.size === 0) return;
     const giveUp = () => this.#path.abort(
       new RunlogError("steps_diverged", `An earlier host has called the step ${name}, and this host does not. If the code has changed, use run.changed.`));
-    this.#limit = setTimeout(giveUp, this.#test ? Math.min(ms, this.#test.earlierMs) + testGraceMs : Math.min(ms + graceMs, 2 ** 31 - 1));
+    this.#limit = setTimeout(giveUp, this.#test ? Math.min(ms, this.#test.earlierMs) + testGraceMs : Math.min(ms + graceMs, longestTimerMs));
   }
 }
 

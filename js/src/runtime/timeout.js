@@ -1,9 +1,7 @@
 import { timeoutCode } from "../events.js";
+import { longestTimerMs } from "../platform/pause.js";
 import { childController } from "../platform/signals.js";
 import { StepFailed } from "../steps/errors.js";
-
-/** `setTimeout` fires at once after a longer time. */
-const longestTimerMs = 2 ** 31 - 1;
 
 /** Timeout limits one attempt of a step. */
 export class Timeout {

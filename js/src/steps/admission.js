@@ -1,3 +1,5 @@
+import { onAbort } from "../platform/signals.js";
+
 /**
  * Admission decides whether a step may begin. During a drain, only a step that a running step waits for may. When the agent
  * has called another one, the run is given up as soon as no step runs.
@@ -50,7 +52,7 @@ export class Admission {
   #refuse(task) {
     const { signal } = this.#hold;
     signal.throwIfAborted();
-    this.#refusal ??= new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason), { once: true }));
+    this.#refusal ??= new Promise((_, reject) => onAbort(signal, reject));
     this.#activity.refuse(task);
     return this.#refusal;
   }

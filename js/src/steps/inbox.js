@@ -2,6 +2,7 @@ import { hasCode } from "../error.js";
 import { stepRecord } from "../events.js";
 import { write } from "../holding/written.js";
 import { turn } from "../platform/pause.js";
+import { onAbort } from "../platform/signals.js";
 import { warnOnce } from "../warnings.js";
 import { Abandoned } from "./errors.js";
 
@@ -80,23 +81,21 @@ async function checkWanted(task) {
 }
 
 /**
- * untilAborted rejects when the signal of an inbox aborts, unless the inbox has a result. It does not wait for the log, so the agent
+ * endingWith rejects when the signal of an inbox aborts, unless the inbox has a result. It does not wait for the log, so the agent
  * goes on at the same place on each host.
  * @param {Task} task
  * @param {AbortSignal} signal
  * @param {Promise<unknown>} outcome
  * @param {import("./waits.js").Waits} waits
  */
-export function untilAborted(task, signal, outcome, waits) {
+export function endingWith(task, signal, outcome, waits) {
   const { scope, name } = task, ready = scope.ready();
   return new Promise((resolve, reject) => {
     const abort = () => void ready.then(() => {
       waits.wake(task);
       if (!task.isDecided && !scope.past.recordOf(name)) reject(signal.reason);
     }, reject);
-    if (signal.aborted) abort();
-    signal.addEventListener("abort", abort);
-    void outcome.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+    void outcome.then(resolve, reject).finally(onAbort(signal, abort));
   });
 }
 

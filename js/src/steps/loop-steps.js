@@ -1,6 +1,6 @@
 import { timeoutCode } from "../events.js";
 import { flagOf, timeoutOf } from "../options/checks.js";
-import { childController } from "../platform/signals.js";
+import { abortWith, childController } from "../platform/signals.js";
 import { blame, causeIn, standInFor } from "../records/failure.js";
 import { StepFailed, textOf } from "./errors.js";
 
@@ -17,7 +17,7 @@ export class LoopSteps {
   #mark;
   /** @type {Set<Promise<unknown>>} */
   #running = new Set();
-  /** The signals that end the loop, with their listeners. @type {Map<AbortSignal, () => void>} */
+  /** The signals that end the loop, each with the function that lets go of it. @type {Map<AbortSignal, () => void>} */
   #followed = new Map();
   #hasTimedOut = false;
   /** The last model call. The step that gives up repeats its error. @type {import("./attempt.js").Attempt | undefined} */
@@ -46,10 +46,7 @@ export class LoopSteps {
    */
   endWith(signal) {
     if (!signal || signal === this.signal || this.#followed.has(signal)) return;
-    const abort = () => this.controller.abort(signal.reason);
-    this.#followed.set(signal, abort);
-    signal.addEventListener("abort", abort);
-    if (signal.aborted) abort();
+    this.#followed.set(signal, abortWith(signal, this.controller));
   }
 
   /**
@@ -70,7 +67,7 @@ export class LoopSteps {
 
   /** close lets go of the signals. */
   close() {
-    for (const [signal, abort] of this.#followed) signal.removeEventListener("abort", abort);
+    for (const unfollow of this.#followed.values()) unfollow();
   }
 
   /**

@@ -1,4 +1,5 @@
 import { timeoutCode } from "../events.js";
+import { onAbort } from "../platform/signals.js";
 import { errorOf } from "../records/failure.js";
 import { storeCutOff, storeError, storeInterruption, storeRetry, storeValue } from "../records/record.js";
 import { Timeout } from "../runtime/timeout.js";
@@ -78,13 +79,9 @@ export class Runner {
    * @param {number} until
    */
   async #delay(task, until) {
-    const { waits } = this.#parts, { hurriesWith } = task, hurry = () => waits.wake(task);
-    hurriesWith?.addEventListener("abort", hurry);
-    try {
-      await waits.wait(task, { until }, hurriesWith?.aborted ? { at: 0 } : undefined);
-    } finally {
-      hurriesWith?.removeEventListener("abort", hurry);
-    }
+    const { waits } = this.#parts, { hurriesWith } = task;
+    if (hurriesWith?.aborted) await waits.wait(task, { until }, { at: 0 });
+    else await waits.wait(task, { until }).finally(onAbort(hurriesWith, () => waits.wake(task)));
   }
 
   /**

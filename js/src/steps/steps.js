@@ -11,7 +11,7 @@ import { outlasted } from "../holding/hold.js";
 import { write } from "../holding/written.js";
 import { checkOptions, warnOfOptions } from "../options/names.js";
 import { pause, turn } from "../platform/pause.js";
-import { sharedController } from "../platform/signals.js";
+import { onAbort, sharedController } from "../platform/signals.js";
 import { Spans } from "../platform/tracing.js";
 import { hasOpenCalls, withResults } from "../records/earlier.js";
 import { counted, finishedEvent } from "../records/ending.js";
@@ -26,7 +26,7 @@ import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
 import { expiryOf, nameOf } from "./arguments.js";
 import { Abandoned } from "./errors.js";
-import { abortedEarlier, untilAborted } from "./inbox.js";
+import { abortedEarlier, endingWith } from "./inbox.js";
 import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
 import { Place } from "./place.js";
@@ -108,12 +108,10 @@ export class Steps {
     const runner = (this.#runner = new Runner({ steps: this, hold, clock, journal, outbox, admission, place, waits }));
     const waiter = new Waiter({ hold, clock, level, tenant, outbox, waits });
     this.#performer = new Performer({ hold, journal, outbox, path, admission, place, waiter, runner });
-    const stop = () => {
+    onAbort(hold.signal, (reason) => {
       workingAgents.delete(this); // an agent that was stopped need not end
-      this.#path.abort(hold.signal.reason);
-    };
-    hold.signal.addEventListener("abort", stop, { once: true });
-    if (hold.signal.aborted) stop();
+      path.abort(reason);
+    });
   }
 
   /** What the earlier hosts of the run have recorded. */
@@ -431,7 +429,7 @@ export class Steps {
     this.#sharedNames.watch(task, outcome);
     const ended = this.track(outcome, task);
     // An abandoned step never returns, and the end of the run does not wait for it. But a bound job must leave its queue.
-    const returned = (signal ? untilAborted(task, signal, outcome, this.#waits) : outcome).catch((error) => {
+    const returned = (signal ? endingWith(task, signal, outcome, this.#waits) : outcome).catch((error) => {
       if (!(error instanceof Abandoned)) throw error;
       if (scope.ended && isBound()) throw new RunlogError("run_ended", "the agent or the step of this job has ended");
       return new Promise(() => task.onAbandoned?.());

@@ -17,7 +17,7 @@ const waitMs = 5000;
 /** Changes within this time share one request. A run that is released at once needs none. */
 const gatherMs = 10;
 /** A timer can drift from the clock, and cannot be set far ahead. So the clock is read again after this time. */
-const longestTimerMs = 10_000;
+const rereadMs = 10_000;
 
 /** Waits ends the waits of a run that this host has. It needs one timer and one request for all of them. */
 export class Waits {
@@ -158,7 +158,7 @@ export class Waits {
   #setTimer(until) {
     clearTimeout(this.#timer);
     this.#timerAt = until;
-    if (until < Infinity) this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#clock.now(), longestTimerMs));
+    if (until < Infinity) this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#clock.now(), rereadMs));
   }
 
   #watchAgain() {

@@ -1,3 +1,4 @@
+import { Cache } from "../platform/cache.js";
 import { lastRun, merge, unsavedMessages } from "./unsaved.js";
 import { Values, nameOf } from "./values.js";
 
@@ -38,7 +39,8 @@ export function messageStore(log, prefix) {
     return { saves, messages, next, base, total, replaces };
   }
 
-  const memory = new Memory();
+  /** The last saves of this process, so that it need not read a long thread again before each save. @type {Cache<Saved>} */
+  const cache = new Cache();
 
   /**
    * lastSaved returns what a thread has now.
@@ -46,7 +48,7 @@ export function messageStore(log, prefix) {
    */
   async function lastSaved(threadId) {
     const saves = new Values(nodes, nameOf(prefix, "messages", threadId));
-    const known = memory.of(threadId);
+    const known = cache.get(threadId);
     if (known && (await saves.length()) === known.next) return { saves, ...known };
     const { messages, ...loaded } = await load(threadId);
     return { ...loaded, texts: textsOf(messages) };
@@ -72,7 +74,8 @@ export function messageStore(log, prefix) {
         const save = { base: keep === 0 ? next : base, keep, replaces };
         const json = `${JSON.stringify(save).slice(0, -1)},"add":[${texts.slice(keep).join(",")}]}`;
         if (!(await saves.addJson(json, next))) continue; // another process has saved
-        memory.keep(threadId, { texts, replaces, next: next + 1, base: save.base, total: texts.length - keep + (keep === 0 ? 0 : total) });
+        const chars = texts.reduce((sum, { length }) => sum + length, 0);
+        cache.set(threadId, { texts, replaces, next: next + 1, base: save.base, total: texts.length - keep + (keep === 0 ? 0 : total) }, chars);
         return;
       }
     },
@@ -100,39 +103,3 @@ const textsOf = (/** @type {any[]} */ messages) => messages.map((message) => JSO
  * @property {number} total how many messages the saves since `base` have
  * @property {string} [replaces]
  */
-
-/** How many characters Memory keeps. */
-const mostCharacters = 32 << 20;
-
-/** Memory has the last saves of this process, so that it need not read a long thread again before each save. */
-class Memory {
-  /** @type {Map<string, Saved & { size: number }>} */
-  #threads = new Map();
-  #size = 0;
-
-  /** @param {string} threadId */
-  of(threadId) {
-    return this.#threads.get(threadId);
-  }
-
-  /**
-   * @param {string} threadId
-   * @param {Saved} saved
-   */
-  keep(threadId, saved) {
-    this.#drop(threadId);
-    const size = saved.texts.reduce((sum, { length }) => sum + length, 0);
-    this.#threads.set(threadId, { ...saved, size });
-    this.#size += size;
-    for (const oldest of this.#threads.keys()) {
-      if (this.#size <= mostCharacters) return;
-      this.#drop(oldest);
-    }
-  }
-
-  /** @param {string} threadId */
-  #drop(threadId) {
-    this.#size -= this.#threads.get(threadId)?.size ?? 0;
-    this.#threads.delete(threadId);
-  }
-}
