@@ -18,7 +18,7 @@ export function toBase64({ buffer, byteOffset, byteLength }) {
 }
 
 /** @param {string} text */
-const fromBase64 = (text) => (Buffer ? new Uint8Array(Buffer.from(text, "base64")) : Uint8Array.from(atob(text), (char) => char.charCodeAt(0)));
+export const fromBase64 = (text) => (Buffer ? new Uint8Array(Buffer.from(text, "base64")) : Uint8Array.from(atob(text), (char) => char.charCodeAt(0)));
 
 /** @typedef {{ is: (value: any) => boolean, json: (value: any) => unknown, value: (json: any) => unknown }} Type */
 

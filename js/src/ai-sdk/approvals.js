@@ -1,8 +1,8 @@
 import { asSent } from "../cluster/history.js";
 import { isApprovedBy, isRestricted } from "../conversation/questions.js";
-import { normal } from "../sources/comparison.js";
+import { canonical, parsed } from "../json.js";
 import { encode } from "../values.js";
-import { markOf, parsed } from "./marks.js";
+import { markOf } from "./marks.js";
 
 /**
  * checkApprovals throws if the installed AI SDK would run a tool although the options ask for an approval. Old versions ignore
@@ -55,6 +55,6 @@ export async function withRealApprovals(messages, runId, readHistory, all) {
  */
 function isAsAsked({ toolName, input }, interrupt, messages) {
   const { name, arguments: args } = messages.flatMap(({ toolCalls }) => toolCalls ?? []).findLast(({ id }) => id === interrupt.toolCallId)?.function ?? {};
-  const given = normal(JSON.parse(encode(input).json));
-  return name === toolName && [markOf(interrupt).input, parsed(args)].some((asked) => asked !== undefined && normal(asked) === given);
+  const given = canonical(JSON.parse(encode(input).json));
+  return name === toolName && [markOf(interrupt).input, parsed(args)].some((asked) => asked !== undefined && canonical(asked) === given);
 }

@@ -1,6 +1,7 @@
 // The events of a run as the chunks of a UI message stream.
 import { isWithdrawal } from "../events.js";
-import { findCall, markOf, parsed, resultState } from "./marks.js";
+import { parsed } from "../json.js";
+import { findCall, markOf, resultState } from "./marks.js";
 import { beginsStep } from "./ui-messages.js";
 
 /**

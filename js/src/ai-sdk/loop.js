@@ -1,11 +1,11 @@
 import { Context } from "../context/context.js";
 import { needsOf, restricted } from "../conversation/questions.js";
 import { callEvents, resultEvent } from "../events.js";
-import { normal } from "../sources/comparison.js";
+import { canonical, parsed } from "../json.js";
 import { textOf } from "../steps/errors.js";
 import { LoopSteps } from "../steps/loop-steps.js";
 import { encode } from "../values.js";
-import { markOf, marked, outputMetadata, parsed } from "./marks.js";
+import { markOf, marked, outputMetadata } from "./marks.js";
 
 /** Loop is one execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
 export class Loop {
@@ -55,7 +55,7 @@ export class Loop {
   changeOf({ toolCallId, toolName, input }, more) {
     const { parts, calls } = this.#answer;
     const made = parts.find((part) => part.type === "tool-call" && part.toolCallId === toolCallId);
-    const [before, after] = [made?.input.trim() || "{}", input].map((text) => (parsed(text) === undefined ? text : normal(parsed(text))));
+    const [before, after] = [made?.input.trim() || "{}", input].map((text) => (parsed(text) === undefined ? text : canonical(parsed(text))));
     if (!made || (made.toolName === toolName && before === after)) return [];
     const mark = { ...markOf(calls[toolCallId]), dynamic: this.tools?.[toolName]?.type === "dynamic" || undefined, ...more };
     return callEvents({ ...calls[toolCallId], metadata: marked(mark), toolCallId, toolCallName: toolName, args: input });

@@ -1,5 +1,6 @@
 // What the events of the AI SDK carry in their metadata, so that its messages can be built again.
 import { asSent } from "../cluster/history.js";
+import { parsed } from "../json.js";
 
 /**
  * @typedef {Object} Mark `metadata["ai-sdk"]` of an event, and so of its message or call
@@ -29,18 +30,6 @@ export const marked = (mark) => ({ "ai-sdk": mark });
  * @returns {Mark}
  */
 export const markOf = (thing) => thing?.metadata?.["ai-sdk"] ?? {};
-
-/**
- * parsed returns the value of a JSON text, or `undefined` for another text.
- * @param {string} text
- */
-export function parsed(text) {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
 
 /**
  * outputMetadata marks a result that is a string, if a reader could take it for JSON.

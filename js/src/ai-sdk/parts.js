@@ -1,5 +1,5 @@
 import { withdrawal } from "../events.js";
-import { normal } from "../sources/comparison.js";
+import { canonical, parsed } from "../json.js";
 import { marked } from "./marks.js";
 
 /**
@@ -208,10 +208,4 @@ const callMetadata = ({ providerMetadata, providerExecuted, dynamic, title, tool
  * @param {string} args
  * @param {unknown} input
  */
-function means(args, input) {
-  try {
-    return args === input || normal(JSON.parse(args)) === normal(input);
-  } catch {
-    return false;
-  }
-}
+const means = (args, input) => args === input || canonical(parsed(args)) === canonical(input);

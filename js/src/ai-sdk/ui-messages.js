@@ -1,5 +1,6 @@
 // AG-UI messages as UI messages of the AI SDK.
-import { findCall, markOf, parsed, resultState } from "./marks.js";
+import { parsed } from "../json.js";
+import { findCall, markOf, resultState } from "./marks.js";
 
 /**
  * @typedef {import("../../index.js").History} History

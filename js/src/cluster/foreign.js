@@ -1,5 +1,6 @@
 // Tells the answers of runlog from those of a proxy, a gateway or a login page. Such an answer never says what has happened to a request.
 import { RunlogError } from "../error.js";
+import { isObject, parsed } from "../json.js";
 
 /**
  * The JSON of a successful answer has one of these members, in every version of runlog. Other routes may have any object.
@@ -37,7 +38,7 @@ export class ForeignAnswer extends Error {
  */
 export async function problemOf(response) {
   const text = await response.text();
-  const problem = objectOf(text);
+  const problem = parsed(text);
   if (!String(problem?.type).startsWith("urn:runlog:problem:") || typeof problem?.code !== "string") throw new ForeignAnswer(response, text);
   return new RunlogError(problem.code, problem.detail ?? problem.title, { problem: { ...problem, status: response.status } });
 }
@@ -52,8 +53,8 @@ export async function jsonOf(response, path, method) {
   const text = await response.text();
   const route = path.split("?", 1)[0].slice("/v1/".length).replace(/\/[^/]*/, "/*"), wanted = members[route];
   if (response.status === 204 && (!wanted || method === "DELETE" || withoutContent.has(route))) return "";
-  const value = objectOf(text);
-  if (!value || (wanted && !wanted.some((name) => name in value))) throw new ForeignAnswer(response, text);
+  const value = parsed(text);
+  if (!isObject(value) || (wanted && !wanted.some((name) => name in value))) throw new ForeignAnswer(response, text);
   return value;
 }
 
@@ -63,14 +64,4 @@ export async function jsonOf(response, path, method) {
  */
 export async function checkEvents(response) {
   if (response.status !== 204 && !response.headers.get("Content-Type")?.startsWith("text/event-stream")) throw new ForeignAnswer(response, await response.text());
-}
-
-/** @param {string} text @returns {Record<string, any> | undefined} */
-function objectOf(text) {
-  try {
-    const value = JSON.parse(text);
-    return typeof value === "object" && value !== null && !Array.isArray(value) ? value : undefined;
-  } catch {
-    return undefined;
-  }
 }

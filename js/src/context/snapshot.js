@@ -14,7 +14,7 @@ export class NotData extends Error {}
 const methodsOfResources = ["on", "addEventListener", "close", "end", "destroy", "connect", "query", "acquire", "then"];
 
 /** @param {unknown} value @returns {value is Record<any, any>} */
-const isObject = (value) => typeof value === "object" && value !== null;
+const isComposite = (value) => typeof value === "object" && value !== null;
 
 /** @param {object} value */
 const isPlain = (value) => [Object.prototype, Array.prototype, Map.prototype, null].includes(Object.getPrototypeOf(value));
@@ -50,7 +50,7 @@ function isResource(value) {
  * @returns {Snapshot}
  */
 export function snapshot(value, always = 0, known = new Map()) {
-  if (!isObject(value)) return { value };
+  if (!isComposite(value)) return { value };
   if (isWhole(value)) return { value, whole: fingerprint(value) };
   if (always <= 0 && isResource(value)) return { value };
   const taken = known.get(value) ?? { value };
@@ -131,7 +131,7 @@ function checked(path) {
 export function apply(root, [how, path, encoded]) {
   const key = /** @type {string | number} */ (path.at(-1));
   const place = (how === "fill" ? path : path.slice(0, -1)).reduce(memberOf, root);
-  if (!isObject(place) || (how === "fill") !== isWhole(place)) throw new NotData();
+  if (!isComposite(place) || (how === "fill") !== isWhole(place)) throw new NotData();
   if (how === "fill") return fill(place, decode(encoded));
   if (place instanceof Map) return void (how === "set" ? place.set(key, decode(encoded)) : place.delete(key));
   const member = { value: decode(encoded), ...(!Object.hasOwn(place, key) && { writable: true, enumerable: true, configurable: true }) };
@@ -139,7 +139,7 @@ export function apply(root, [how, path, encoded]) {
 }
 
 /** @param {unknown} value @param {string | number} key */
-const memberOf = (value, key) => (value instanceof Map ? value.get(key) : isObject(value) && Object.hasOwn(value, key) ? value[key] : undefined);
+const memberOf = (value, key) => (value instanceof Map ? value.get(key) : isComposite(value) && Object.hasOwn(value, key) ? value[key] : undefined);
 
 /** @param {any} place @param {any} content */
 function fill(place, content) {
@@ -159,7 +159,7 @@ function encode(value, outer = []) {
   if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return value;
   if (value === undefined) return ["undefined"];
   if (typeof value === "number" || typeof value === "bigint") return [typeof value, String(value)];
-  if (!isObject(value) || outer.includes(value)) throw new NotData();
+  if (!isComposite(value) || outer.includes(value)) throw new NotData();
   const each = (/** @type {Iterable<unknown>} */ values) => Array.from(values, (member) => encode(member, [...outer, value]));
   if (value instanceof Date) return ["date", encode(value.getTime())];
   if (value instanceof Set) return ["set", each(value)];

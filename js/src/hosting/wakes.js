@@ -1,5 +1,6 @@
 import { jobsLevel } from "../cluster/level.js";
 import { RunlogError } from "../error.js";
+import { fromBase64 } from "../values.js";
 
 /** A signature is valid for this time. The clocks of a node and a host may differ by as much. */
 const toleranceMs = 300_000;
@@ -117,4 +118,4 @@ async function textOf(request) {
 }
 
 /** @param {string} base64url */
-const bytesOf = (base64url) => Uint8Array.from(atob(base64url.replaceAll("-", "+").replaceAll("_", "/")), (char) => char.charCodeAt(0));
+const bytesOf = (base64url) => fromBase64(base64url.replaceAll("-", "+").replaceAll("_", "/"));

@@ -1,8 +1,9 @@
 // The answer of a model: how it is read, what is stored of it, and how it is rebuilt. docs/internals/storage.md has the stored form.
 import { asSent } from "../cluster/history.js";
 import { shortIdOf } from "../conversation/call-ids.js";
+import { isObject } from "../json.js";
 import { throwErrorIn } from "./failure.js";
-import { isObject, objectsIn, sum } from "./format.js";
+import { objectsIn, sum } from "./format.js";
 import { framesOf } from "./sse.js";
 
 /**

@@ -1,5 +1,6 @@
 // Anthropic's Messages API. A stream is stored as its events, but each content block is one entry with its joined deltas.
-import { emptyObject, objectsIn, overlay, parsed, sum, textIn } from "./format.js";
+import { parsed } from "../json.js";
+import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
 import { namedEvent } from "./sse.js";
 
 /**

@@ -1,5 +1,6 @@
 // Chat Completions, from OpenAI and from the many servers that copy it. A stream is stored as one chunk.
-import { emptyObject, isObject, objectsIn, overlay, textIn } from "./format.js";
+import { isObject } from "../json.js";
+import { emptyObject, objectsIn, overlay, textIn } from "./format.js";
 import { dataEvent, done } from "./sse.js";
 
 /**

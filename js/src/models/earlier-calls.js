@@ -3,11 +3,12 @@ import { asSent } from "../cluster/history.js";
 import { shortIdOf } from "../conversation/call-ids.js";
 import { hasCode } from "../error.js";
 import { resultEvent } from "../events.js";
+import { parsed } from "../json.js";
 import { perObject } from "../platform/per-object.js";
 import { workingAgents } from "../runtime/working-agents.js";
 import { StepFailed } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
-import { objectsIn, parsed, textIn } from "./format.js";
+import { objectsIn, textIn } from "./format.js";
 
 /**
  * @typedef {import("./format.js").Json} Json

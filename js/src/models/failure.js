@@ -1,7 +1,8 @@
 // Why a request to a model has failed, whether another attempt can help, and what the library gets after the last one.
 import { RunlogError } from "../error.js";
+import { parsed } from "../json.js";
 import { endedText } from "./binding.js";
-import { objectsIn, parsed } from "./format.js";
+import { objectsIn } from "./format.js";
 import { gemini } from "./gemini.js";
 import { dataEvent, namedEvent } from "./sse.js";
 

@@ -1,4 +1,5 @@
 // What the package needs to know about the wire format of a provider, and functions for JSON whose form is not certain.
+import { isObject } from "../json.js";
 
 /**
  * @typedef {Record<string, any>} Json
@@ -33,9 +34,6 @@
  * @property {(body: Json) => import("../../index.js").Usage} usageOf
  */
 
-/** @param {unknown} value @returns {value is Json} */
-export const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
-
 /** objectsIn returns the objects of a list. Anything else has none. @param {unknown} list */
 export const objectsIn = (list) => (Array.isArray(list) ? list.filter(isObject) : []);
 
@@ -44,19 +42,6 @@ export const textIn = (content) => (typeof content === "string" ? content : obje
 
 /** sum adds the counts that a provider has reported. @param {...unknown} counts */
 export const sum = (...counts) => (counts.some(Number.isFinite) ? counts.reduce((/** @type {number} */ total, count) => total + (Number(count) || 0), 0) : undefined);
-
-/** parsed returns the value of a text, if that is JSON. @param {string} text */
-export function parsed(text) {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
-
-/** canonical returns JSON with sorted members. @param {unknown} value */
-export const canonical = (value) => JSON.stringify(value, (_, member) =>
-  (typeof member === "bigint" ? String(member) : isObject(member) ? Object.fromEntries(Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1))) : member)) ?? "";
 
 /** emptyObject returns an object for members with any name, also `__proto__`. @returns {Json} */
 export const emptyObject = () => Object.create(null);

@@ -1,5 +1,6 @@
 // Google's Gemini API, also on Vertex AI. A stream is stored as one response.
-import { canonical, emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
+import { canonical } from "../json.js";
+import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
 import { dataEvent } from "./sse.js";
 
 /**

@@ -1,4 +1,5 @@
 import { markOf } from "../conversation/attachments.js";
+import { parsed } from "../json.js";
 import { longestTimerMs, pause } from "../platform/pause.js";
 import { abortWith, shared, sharedController } from "../platform/signals.js";
 import { withTexts } from "../records/shared-texts.js";
@@ -8,7 +9,6 @@ import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from
 import { anthropic } from "./anthropic.js";
 import { earlierCallsOf } from "./earlier-calls.js";
 import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, tooLate, unanswered } from "./failure.js";
-import { parsed } from "./format.js";
 import { digestsOf, namesIn } from "./names.js";
 import { pairingOf } from "./pairing.js";
 import { withoutKeys } from "./request.js";

@@ -1,7 +1,7 @@
 // If a tool cannot tell which call it answers, the next request does: it has the result of each call.
 import { resultEvent } from "../events.js";
+import { canonical } from "../json.js";
 import { perObject } from "../platform/per-object.js";
-import { canonical } from "./format.js";
 
 /** The calls of one run. */
 class Pairing {

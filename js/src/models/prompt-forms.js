@@ -1,7 +1,8 @@
 // How each API takes its own answers back in a prompt. A form leaves out what would make the provider reject all later prompts.
+import { parsed } from "../json.js";
 import { anthropic } from "./anthropic.js";
 import { chat } from "./chat.js";
-import { objectsIn, parsed } from "./format.js";
+import { objectsIn } from "./format.js";
 import { gemini } from "./gemini.js";
 import { responses } from "./responses.js";
 

@@ -1,7 +1,8 @@
 // A call of `fetch`, read as a request to a model.
+import { isObject, parsed } from "../json.js";
 import { anthropic } from "./anthropic.js";
 import { chat } from "./chat.js";
-import { isObject, objectsIn, parsed } from "./format.js";
+import { objectsIn } from "./format.js";
 import { gemini } from "./gemini.js";
 import { responses } from "./responses.js";
 

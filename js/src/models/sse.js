@@ -1,5 +1,5 @@
 // Server-sent events, as the providers send them.
-import { isObject } from "./format.js";
+import { isObject } from "../json.js";
 
 /** The last frame of a stream of Chat Completions. */
 export const done = "[DONE]";

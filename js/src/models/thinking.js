@@ -1,9 +1,10 @@
 // Anthropic signs thinking together with all messages before it, and rejects it after other messages. A library can have sent those
 // in another form than the conversation has, for example the error of a tool. Every later run of the thread would then fail.
 // The signature also covers the system prompt and the tools, which a clock or a deploy changes. Only the next request shows those.
+import { canonical } from "../json.js";
 import { digest } from "../platform/digest.js";
 import { perObject } from "../platform/per-object.js";
-import { canonical, objectsIn, textIn } from "./format.js";
+import { objectsIn, textIn } from "./format.js";
 
 /** @typedef {import("./format.js").Json} Json */
 

@@ -3,6 +3,7 @@ import { asSent } from "../cluster/history.js";
 import { shortIdOf } from "../conversation/call-ids.js";
 import { RunlogError } from "../error.js";
 import { interruptedResult } from "../events.js";
+import { canonical, parsed } from "../json.js";
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
@@ -13,7 +14,6 @@ import { warnOnce } from "../warnings.js";
 import { callerOf, endedText, warnIfUnbound } from "./binding.js";
 import { earlierCallsOf, unansweredQuestionAbout } from "./earlier-calls.js";
 import { failRun } from "./failure.js";
-import { canonical, parsed } from "./format.js";
 import { pairingOf } from "./pairing.js";
 
 /**

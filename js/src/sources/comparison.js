@@ -1,4 +1,5 @@
 // Which events are the same when a run is sent again. runlog itself has the same table, in event/alignment/fields.go.
+import { canonical } from "../json.js";
 
 /**
  * @typedef {Object} Field
@@ -73,7 +74,7 @@ export function differenceOf(stored, sent, ids, whole) {
   if (stored.type !== sent.type) return { field: "type", onlyIds: false };
   const fields = whole ? undefined : compared[stored.type];
   if (!fields) {
-    const field = Object.keys({ ...stored, ...sent }).find((name) => !ignored.has(name) && normal(stored[name]) !== normal(sent[name]));
+    const field = Object.keys({ ...stored, ...sent }).find((name) => !ignored.has(name) && canonical(stored[name]) !== canonical(sent[name]));
     return field === undefined ? undefined : { field, onlyIds: false };
   }
   const differing = Object.keys(fields).filter((name) => !isSame(fields[name], valueOf(stored, name), valueOf(sent, name), ids[name]));
@@ -91,7 +92,7 @@ function isSame({ absent, may, null: isValue, id }, stored, sent, own) {
   if (!isValue) [stored, sent] = [stored ?? undefined, sent ?? undefined];
   if (sent === undefined && may) return true;
   if (stored === undefined && may && id) return own === undefined || sent === own;
-  return normal(stored === undefined ? absent : stored) === normal(sent === undefined ? absent : sent);
+  return canonical(stored === undefined ? absent : stored) === canonical(sent === undefined ? absent : sent);
 }
 
 /** @param {any} event @param {string} path */
@@ -101,18 +102,10 @@ function valueOf(event, path) {
 }
 
 /**
- * normal returns the same text for values that mean the same: the order of members does not matter.
- * @param {unknown} value
- * @returns {string | undefined}
- */
-export const normal = (value) => JSON.stringify(value, (_, inner) =>
-  inner && typeof inner === "object" && !Array.isArray(inner) ? Object.fromEntries(Object.entries(inner).sort(([a], [b]) => (a < b ? -1 : 1))) : inner);
-
-/**
  * noticeOf identifies a CUSTOM or RAW event.
  * @param {any} event
  */
-export const noticeOf = (event) => normal([event.type, ...Object.keys(compared[event.type]).map((name) => event[name])]);
+export const noticeOf = (event) => canonical([event.type, ...Object.keys(compared[event.type]).map((name) => event[name])]);
 
 /** @param {{ onlyIds: boolean, field: string }} difference @param {string} type */
 export function hintOf({ onlyIds, field }, type) {

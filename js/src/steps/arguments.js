@@ -1,5 +1,6 @@
 // Checks of what an agent passes to its steps.
 import { agentOf, isDeclared } from "../client/agents.js";
+import { isObject } from "../json.js";
 import { checkCount, checkDuration, checkName, limitOf, timeoutOf, wrong } from "../options/checks.js";
 import { checkOptions, listOf, refuseUnknown, warnOfOptions, warnOfUnknown } from "../options/names.js";
 import { shared } from "../platform/signals.js";
@@ -140,7 +141,7 @@ function optionsOf(taker, what, value) {
  * @returns {Record<string, any>}
  */
 function objectOf(what, value) {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw wrong(what, "an object", value);
+  if (!isObject(value)) throw wrong(what, "an object", value);
   return value;
 }
 
@@ -167,7 +168,7 @@ function durationOf(what, ms) {
  * @returns {import("../records/ending.js").Usage}
  */
 export function usageOf(usage) {
-  if (typeof usage !== "object" || usage === null || Array.isArray(usage)) throw wrong("the argument of usage", "an object with model and inputTokens", usage);
+  if (!isObject(usage)) throw wrong("the argument of usage", "an object with model and inputTokens", usage);
   const given = Object.entries(usage).filter(([, value]) => value !== undefined && value !== null);
   for (const [name, value] of given) {
     if (name === "provider" || name === "model") checkName(`usage.${name}`, value);

@@ -4,6 +4,7 @@ import { isRetry, isTaken } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
 import { forModel } from "../conversation/instructions.js";
 import { isWithdrawal } from "../events.js";
+import { parsed } from "../json.js";
 import { checkOptions } from "../options/names.js";
 import { decode, typesKey } from "../values.js";
 
@@ -63,13 +64,7 @@ function inOrderOfCalls(messages) {
  * @param {Record<string, any>} message
  */
 export function withJsonArguments(message) {
-  const whole = (/** @type {string} */ text) => {
-    try {
-      return JSON.parse(text), text;
-    } catch {
-      return text ? JSON.stringify({ incomplete: text }) : "{}";
-    }
-  };
+  const whole = (/** @type {string} */ text) => (parsed(text) === undefined ? JSON.stringify(text ? { incomplete: text } : {}) : text);
   const toolCalls = message.toolCalls?.map((/** @type {any} */ call) => ({ ...call, function: { ...call.function, arguments: whole(call.function.arguments) } }));
   return toolCalls ? { ...message, toolCalls } : message;
 }
@@ -92,16 +87,13 @@ function resultOf(result) {
 function withParts(message) {
   const { content, metadata } = message;
   if (typeof content !== "string" || !content.startsWith("[{") || metadata?.tanstack?.toolResultKind === "text") return message;
-  try {
-    const parts = JSON.parse(content);
-    return parts.every(isPart) ? { ...message, content: parts } : message;
-  } catch {
-    return message;
-  }
+  const parts = parsed(content);
+  return parts?.every(isPart) ? { ...message, content: parts } : message;
 }
 
 /** @param {any} part */
-function isPart({ type, content, source }) {
+function isPart(part) {
+  const { type, content, source } = part ?? {};
   if (type === "text") return typeof content === "string";
   const hasSource = typeof source?.value === "string" && (source.type === "data" ? typeof source.mimeType === "string" : ["url", "file"].includes(source.type));
   return hasSource && ["image", "audio", "video", "document"].includes(type);
@@ -122,10 +114,6 @@ function asChatWrites(content, types) {
 
 /** @param {string} content */
 function errorOf(content) {
-  try {
-    const { error } = JSON.parse(content);
-    return typeof error === "string" ? error : content;
-  } catch {
-    return content;
-  }
+  const error = parsed(content)?.error;
+  return typeof error === "string" ? error : content;
 }

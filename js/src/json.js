@@ -1,0 +1,17 @@
+// Reads and compares JSON whose form is not certain.
+
+/** @param {unknown} value @returns {value is Record<string, any>} */
+export const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
+
+/** parsed returns the value of a text, if that is JSON. @param {string} text */
+export function parsed(text) {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** canonical returns JSON with sorted members, so equal values have the same text. @param {unknown} value */
+export const canonical = (value) => JSON.stringify(value, (_, member) =>
+  (typeof member === "bigint" ? String(member) : isObject(member) ? Object.fromEntries(Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1))) : member)) ?? "";
