@@ -24,3 +24,9 @@ export class RunlogError extends Error {
 export function hasCode(error, ...codes) {
   return error instanceof RunlogError && codes.includes(error.code);
 }
+
+/**
+ * fallback returns a function for `catch`. It gives a value in place of the errors with these codes.
+ * @type {<T>(value: T, ...codes: string[]) => (error: unknown) => T | Promise<never>}
+ */
+export const fallback = (value, ...codes) => (error) => (hasCode(error, ...codes) ? value : Promise.reject(error));

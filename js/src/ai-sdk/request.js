@@ -4,7 +4,7 @@ import { readBranch, readThread } from "../cluster/history.js";
 import { claimsLevel } from "../cluster/level.js";
 import { runPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
-import { hasCode } from "../error.js";
+import { fallback, hasCode } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { fromQuestion, resultOf } from "./from-ui.js";
 import { Rewrite } from "./rewrite.js";
@@ -126,13 +126,8 @@ async function sendDecisions(log, request) {
     return { ...reply, runId: await ask(log, request, { messages, resume: resumeOf(branch, answer.parts) }, place ?? {}) };
   }
   if (!input) return reply;
-  try {
-    const { runId: parentRunId } = run;
-    return { ...reply, runId: await ask(log, request, input, { parentRunId, key: await digest(`after\0${parentRunId}`) }) }; // all tabs have this key
-  } catch (error) {
-    if (hasCode(error, "interrupt_not_pending", "thread_busy")) return reply;
-    throw error;
-  }
+  const place = { parentRunId: run.runId, key: await digest(`after\0${run.runId}`) }; // all tabs have this key
+  return ask(log, request, input, place).then((runId) => ({ ...reply, runId }), fallback(reply, "interrupt_not_pending", "thread_busy"));
 }
 
 /**

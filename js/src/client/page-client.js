@@ -8,7 +8,7 @@ import { changes, list } from "../cluster/lists.js";
 import { Nodes, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
 import { Tenant } from "../cluster/tenant.js";
-import { hasCode } from "../error.js";
+import { fallback } from "../error.js";
 import { checkName, flagOf, wrong } from "../options/checks.js";
 import { checkOptions } from "../options/names.js";
 import { agentOf } from "./agents.js";
@@ -137,12 +137,7 @@ export class PageClient {
    */
   async run(runId, options) {
     const { signal } = checkOptions("run", options);
-    try {
-      return this._tenant.received(await this._nodes.json(runPath(this._tenant.inCluster(runId), "?consistency=linearizable"), { signal }));
-    } catch (error) {
-      if (hasCode(error, "run_not_found")) return null;
-      throw error;
-    }
+    return this._tenant.received(await this._nodes.run(this._tenant.inCluster(runId), { signal }).catch(fallback(null, "run_not_found")));
   }
 
   /**
@@ -232,11 +227,8 @@ export class PageClient {
    */
   async cancel(runId, options) {
     const { reason, withinMs, signal } = checkOptions("cancel", options);
-    try {
-      await this._nodes.json(runPath(this._tenant.inCluster(runId), "/cancel"), { method: "POST", json: { reason, withinMs }, signal });
-    } catch (error) {
-      if (!hasCode(error, "run_ended")) throw error; // it has its end
-    }
+    await this._nodes.json(runPath(this._tenant.inCluster(runId), "/cancel"), { method: "POST", json: { reason, withinMs }, signal })
+      .catch(fallback(null, "run_ended")); // it has its end
   }
 
   /**

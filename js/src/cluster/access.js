@@ -1,4 +1,4 @@
-import { RunlogError, hasCode } from "../error.js";
+import { RunlogError, fallback, hasCode } from "../error.js";
 import { warnOnce } from "../warnings.js";
 
 /** @typedef {import("../../index.js").Grant} Grant */
@@ -10,13 +10,8 @@ import { warnOnce } from "../warnings.js";
  * @returns {Promise<Grant[] | undefined>}
  */
 export async function grantsOf(nodes, init) {
-  try {
-    const { open, grants = [] } = await nodes.json("/v1/access", init);
-    return open ? undefined : grants;
-  } catch (error) {
-    if (hasCode(error, "not_found")) return undefined; // a node from before access control
-    throw error;
-  }
+  const { open, grants = [] } = await nodes.json("/v1/access", init).catch(fallback({ open: true }, "not_found")); // a node from before access control
+  return open ? undefined : grants;
 }
 
 /**

@@ -160,6 +160,6 @@ function settleAtAbort(signal, settle) {
 }
 
 /** @param {Head} head */
-const headersOf = ({ runEpoch, producerId, producerEpoch, producerSeq }) => ({
+export const headersOf = ({ runEpoch, producerId, producerEpoch, producerSeq }) => ({
   "Run-Epoch": String(runEpoch), "Producer-Id": producerId, "Producer-Epoch": String(producerEpoch), "Producer-Seq": String(producerSeq),
 });

@@ -1,10 +1,10 @@
 // What a client has read of a thread. A chat reads its thread several times in each turn. With a copy, the nodes send only the
 // new messages, and a mark with a digest in place of each attachment. Older nodes ignore that and send everything.
-import { RunlogError, hasCode } from "../error.js";
+import { RunlogError, fallback } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { settlesWithin, unlessAborted } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
-import { runPath, threadPath } from "./nodes.js";
+import { threadPath } from "./nodes.js";
 import { follow, tail } from "./tail.js";
 
 /**
@@ -85,7 +85,7 @@ class Copies {
   async *tail(runId, { threadId, ...options }) {
     const init = { signal: options.signal, patienceMs: Infinity };
     for await (const { offset, event } of tail(this.#nodes, runId, { ...options, query: this.query })) {
-      const whole = this.#hasMark(event) ? await this.of((threadId ??= await this.threadOf(runId, init))).whole(event, init) : event;
+      const whole = this.#hasMark(event) ? await this.of((threadId ??= (await this.#nodes.run(runId, init)).threadId)).whole(event, init) : event;
       if (!whole) return yield* tail(this.#nodes, runId, { ...options, after: offset - 1 });
       yield { offset, event: whole };
     }
@@ -125,15 +125,6 @@ class Copies {
         out.enqueue(encoder.encode(whole));
       },
     });
-  }
-
-  /**
-   * @param {string} runId
-   * @param {Init} init
-   * @returns {Promise<string>}
-   */
-  async threadOf(runId, init) {
-    return (await this.#nodes.json(runPath(runId, "?consistency=linearizable"), init)).threadId;
   }
 
   /** @param {any} event */
@@ -252,7 +243,7 @@ class Copy {
    */
   async #request(names, init) {
     const path = threadPath(this.#threadId, `/attachments?consistency=linearizable&digests=${names.join()}`);
-    const { attachments = {} } = await this.#nodes.json(path, init).catch((error) => (hasCode(error, "not_found") ? {} : Promise.reject(error))); // an older node
+    const { attachments = {} } = await this.#nodes.json(path, init).catch(fallback({}, "not_found")); // an older node
     for (const name of names) if (attachments[name]) this.keep(name, attachments[name]);
   }
 }

@@ -1,4 +1,4 @@
-import { RunlogError, hasCode } from "../error.js";
+import { RunlogError, fallback } from "../error.js";
 import { pause } from "../platform/pause.js";
 
 /** The level of a cluster that has queues and claims. */
@@ -30,12 +30,8 @@ export class Level {
    */
   async has(wanted, signal, patienceMs) {
     if (this.#reached >= wanted) return true;
-    try {
-      const { level = 0 } = await this.#nodes.json("/v1/access", { signal, patienceMs });
-      this.#reached = Math.max(this.#reached, level);
-    } catch (error) {
-      if (!hasCode(error, "not_found")) throw error; // a node from before access control
-    }
+    const { level = 0 } = await this.#nodes.json("/v1/access", { signal, patienceMs }).catch(fallback({}, "not_found")); // a node from before access control
+    this.#reached = Math.max(this.#reached, level);
     return this.#reached >= wanted;
   }
 

@@ -8,7 +8,23 @@ import { filterQuery } from "./filter.js";
 const waitMs = 5000;
 
 /**
- * list yields the rows of all pages. It reads a page when the caller needs it.
+ * rowsOf yields the rows of all pages. It reads a page when the caller needs it.
+ * @param {import("./nodes.js").Nodes} nodes
+ * @param {string} kind
+ * @param {URLSearchParams} query
+ * @param {AbortSignal} [signal]
+ */
+export async function* rowsOf(nodes, kind, query, signal) {
+  for (;;) {
+    const { [kind]: rows, nextCursor } = await nodes.json(`/v1/${kind}?${query}`, { signal });
+    yield* rows;
+    if (!nextCursor) return;
+    query.set("cursor", nextCursor);
+  }
+}
+
+/**
+ * list yields the rows that match a filter, with the ids of the program.
  * @param {Client} log
  * @param {"runs" | "threads" | "interrupts" | "schedules"} kind
  * @param {any} [options]
@@ -16,13 +32,8 @@ const waitMs = 5000;
 export async function* list(log, kind, { summary, ...filter } = {}) {
   const { _nodes: nodes, _tenant: tenant } = log;
   const query = await filterQuery(log, filter, { summary }, ["agent", "since", "until"]);
-  for (;;) {
-    const { [kind]: rows, nextCursor } = await nodes.json(`/v1/${kind}?${query}`, { signal: filter.signal });
-    for (const row of rows) {
-      yield { ...tenant.received(row), ...(row.activeRuns && { activeRuns: row.activeRuns.map((/** @type {string} */ id) => tenant.inProgram(id)) }) };
-    }
-    if (!nextCursor) return;
-    query.set("cursor", nextCursor);
+  for await (const row of rowsOf(nodes, kind, query, filter.signal)) {
+    yield { ...tenant.received(row), ...(row.activeRuns && { activeRuns: row.activeRuns.map((/** @type {string} */ id) => tenant.inProgram(id)) }) };
   }
 }
 

@@ -114,6 +114,11 @@ export class Nodes {
     });
   }
 
+  /** run returns the present state of a run. @param {string} runId @param {Init} [init] */
+  run(runId, init) {
+    return this.json(runPath(runId, "?consistency=linearizable"), init);
+  }
+
   /**
    * send resolves with what `use` makes of the first final answer. If `use` fails, for instance because the connection
    * breaks, the request is repeated. `use` must throw a ForeignAnswer if the answer is not from runlog.

@@ -1,5 +1,4 @@
-import { isTransient } from "../cluster/nodes.js";
-import { cancelled } from "./hold.js";
+import { cancelled, isRepeated } from "./hold.js";
 
 /** @typedef {import("./hold.js").Hold} Hold */
 
@@ -76,7 +75,7 @@ export class Cancels {
     try {
       const { runs } = await this.#nodes.json("/v1/cancels", {
         method: "POST", json: { holder: this.#holder, known: [...this.#known.keys()], waitMs }, signal, patienceMs: Infinity, heldMs: waitMs, polls: true,
-        repeat: (failure) => isTransient(failure) && failure.code !== "upgrade_pending",
+        repeat: isRepeated,
       });
       for (const { runId, epoch } of runs) this.#known.set(runId, { epoch, until: performance.now() + knownMs });
       for (const hold of this.#holds.keys()) if (this.#known.get(hold.runId)?.epoch === hold.epoch) hold.stop(cancelled(hold.runId));

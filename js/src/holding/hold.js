@@ -1,6 +1,7 @@
+import { headersOf } from "../cluster/appends.js";
 import { blockedMs, isTransient, runPath } from "../cluster/nodes.js";
 import { CallInDoubt } from "../cluster/rejections.js";
-import { RunlogError, hasCode } from "../error.js";
+import { RunlogError, fallback, hasCode } from "../error.js";
 import { sharedController } from "../platform/signals.js";
 import { Alignment } from "../sources/alignment.js";
 import { Clock } from "./clock.js";
@@ -198,12 +199,7 @@ export class Hold {
    */
   async giveBack(message) {
     this.over = true; // a renewal would find the lease lost, and end the request
-    try {
-      await this.request("/give-back", { json: { instance: this.claim?.instance, message } });
-    } catch (error) {
-      if (!hasCode(error, "upgrade_pending")) throw error;
-      this.over = false;
-    }
+    this.over = await this.request("/give-back", { json: { instance: this.claim?.instance, message } }).then(() => true, fallback(false, "upgrade_pending"));
     return this.over;
   }
 
@@ -230,11 +226,8 @@ export class Hold {
    */
   async appendLast(events) {
     if (events.length === 0) return;
-    const epoch = String(this.epoch);
-    await this.#nodes.json(runPath(this.runId, "/events"), {
-      method: "POST", body: `[${events.join(",")}]`, ...this.lastRequest,
-      headers: { "Producer-Id": `${producer}-release`, "Producer-Epoch": epoch, "Producer-Seq": "0", "Run-Epoch": epoch },
-    });
+    const { runId, epoch } = this, headers = headersOf({ runId, runEpoch: epoch, producerId: `${producer}-release`, producerEpoch: epoch, producerSeq: 0 });
+    await this.#nodes.json(runPath(runId, "/events"), { method: "POST", headers, body: `[${events.join(",")}]`, ...this.lastRequest });
   }
 
   /**
@@ -329,7 +322,7 @@ export class Hold {
 }
 
 /** @param {RunlogError} failure */
-const isRepeated = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
+export const isRepeated = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
 
 /**
  * isRefusedEvent reports whether the log refuses an event for what it says. The run itself can continue.

@@ -2,6 +2,7 @@
 import { Appends } from "../cluster/appends.js";
 import { filterQuery } from "../cluster/filter.js";
 import { readInput, readMessages } from "../cluster/history.js";
+import { rowsOf } from "../cluster/lists.js";
 import { runPath } from "../cluster/nodes.js";
 import { RunlogError, hasCode } from "../error.js";
 import { Clock } from "../holding/clock.js";
@@ -69,15 +70,11 @@ export async function check(log, agent, options) {
 async function* openRuns(log, { agent, prefix, max, signal }) {
   const query = await filterQuery(log, { agent, status: "running", signal }, { order: "asc" });
   const start = log._tenant.inCluster(prefix ?? "");
-  for (let count = 0; ; ) {
-    const { runs, nextCursor } = await log._nodes.json(`/v1/runs?${query}`, { signal });
-    for (const run of runs) {
-      if ((run.agent || undefined) !== (agent ?? undefined) || !(run.runId.startsWith(start) || run.threadId.startsWith(start))) continue;
-      yield run;
-      if (++count === max) return;
-    }
-    if (!nextCursor) return;
-    query.set("cursor", nextCursor);
+  let count = 0;
+  for await (const run of rowsOf(log._nodes, "runs", query, signal)) {
+    if ((run.agent || undefined) !== (agent ?? undefined) || !(run.runId.startsWith(start) || run.threadId.startsWith(start))) continue;
+    yield run;
+    if (++count === max) return;
   }
 }
 

@@ -1,4 +1,3 @@
-import { runPath } from "../cluster/nodes.js";
 import { CallInDoubt } from "../cluster/rejections.js";
 import { RunlogError, hasCode } from "../error.js";
 import { stepRecord } from "../events.js";
@@ -238,7 +237,7 @@ async function abandon(hold, error) {
  */
 async function tailOf(nodes, hold) {
   try {
-    const { epoch, tail } = await nodes.json(runPath(hold.runId, "?consistency=linearizable"), hold.lastRequest);
+    const { epoch, tail } = await nodes.run(hold.runId, hold.lastRequest);
     return epoch === hold.epoch ? tail : hold.tail;
   } catch (error) {
     if (!(error instanceof RunlogError)) throw error;
@@ -255,7 +254,7 @@ async function tailOf(nodes, hold) {
 async function ended(nodes, hold) {
   try {
     for (const end = Date.now() + 5000; Date.now() < end; await pause(20)) {
-      const run = await nodes.json(runPath(hold.runId, "?consistency=linearizable"), hold.lastRequest);
+      const run = await nodes.run(hold.runId, hold.lastRequest);
       if (run.ended) return run;
     }
   } catch (error) {

@@ -1,7 +1,7 @@
 // A run can end before the tool of a call has run, usually to ask for an approval. A later run then gives that call its result.
 import { asSent } from "../cluster/history.js";
 import { shortIdOf } from "../conversation/call-ids.js";
-import { hasCode } from "../error.js";
+import { fallback } from "../error.js";
 import { resultEvent } from "../events.js";
 import { parsed } from "../json.js";
 import { perObject } from "../platform/per-object.js";
@@ -35,7 +35,7 @@ const readCallsOnce = perObject(readCalls);
  * @param {Steps} steps
  */
 export function earlierCallsOf(steps) {
-  const calls = readCallsOnce(steps).catch((error) => (hasCode(error, "forbidden") ? [] : Promise.reject(error))); // a ticket can be for one run
+  const calls = readCallsOnce(steps).catch(fallback([], "forbidden")); // a ticket can be for one run
   void steps.track(calls); // the agent need not await its tool
   return steps.keep(() => calls);
 }
@@ -66,7 +66,7 @@ async function readCalls(steps) {
  * @param {string} id
  */
 export async function unansweredQuestionAbout(steps, id) {
-  const reading = steps.history().catch((error) => (hasCode(error, "forbidden") ? { interrupts: [], resume: [] } : Promise.reject(error)));
+  const reading = steps.history().catch(fallback({ interrupts: [], resume: [] }, "forbidden"));
   void steps.track(reading);
   const { interrupts, resume } = await steps.keep(() => reading);
   const state = (await statesOf(interrupts, objectsIn(resume), [{ id }])).findLast(({ call }) => call)?.state;

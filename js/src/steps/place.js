@@ -1,4 +1,4 @@
-import { hasCode } from "../error.js";
+import { fallback } from "../error.js";
 import { pause } from "../platform/pause.js";
 
 /**
@@ -40,14 +40,8 @@ export class Place {
     });
   }
 
-  async #takeInLimit() {
-    try {
-      await this.#hold.request("/place");
-      return true;
-    } catch (error) {
-      if (hasCode(error, "not_ready")) return false;
-      throw error;
-    }
+  #takeInLimit() {
+    return this.#hold.request("/place").then(() => true, fallback(false, "not_ready"));
   }
 
   /** @param {() => Promise<void>} change */

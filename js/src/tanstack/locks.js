@@ -1,4 +1,4 @@
-import { RunlogError, hasCode } from "../error.js";
+import { RunlogError, fallback, hasCode } from "../error.js";
 import { drop } from "../holding/leases.js";
 
 /** TanStack claims a run with a lock of this name before it writes the run. */
@@ -42,11 +42,9 @@ async function claim(log, runId) {
   for (;;) {
     const run = await log.run(runId);
     if (!run || run.ended) return null;
-    try {
-      return await log._leases.acquire(log._tenant.sent({ runId, threadId: run.threadId, waitMs: 60_000 }), "claimed");
-    } catch (error) {
-      if (!hasCode(error, "lease_held", "run_ended")) throw error;
-    }
+    const wanted = log._tenant.sent({ runId, threadId: run.threadId, waitMs: 60_000 });
+    const hold = await log._leases.acquire(wanted, "claimed").catch(fallback(null, "lease_held", "run_ended"));
+    if (hold) return hold;
   }
 }
 

@@ -1,3 +1,4 @@
+import { rowsOf } from "../cluster/lists.js";
 import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
 import { drop, holdOf } from "../holding/leases.js";
@@ -59,12 +60,8 @@ export function runStore(log) {
     const records = [];
     const own = tenant.prefix && { prefix: tenant.prefix };
     const query = new URLSearchParams({ ...tenant.sent(filter), ...own, order: "asc", limit: "1000", consistency: "linearizable" });
-    for (;;) {
-      const { runs, nextCursor } = await log._nodes.json(`/v1/runs?${query}`);
-      records.push(...runs.map((/** @type {RunInfo} */ run) => recordOf(tenant.received(run))).filter(Boolean));
-      if (!nextCursor) return records.sort((a, b) => a.startedAt - b.startedAt);
-      query.set("cursor", nextCursor);
-    }
+    for await (const run of rowsOf(log._nodes, "runs", query)) records.push(recordOf(tenant.received(run)));
+    return records.filter(Boolean).sort((a, b) => a.startedAt - b.startedAt);
   }
 
   const running = (/** @type {any[]} */ records) => records.filter(({ status }) => status === "running");

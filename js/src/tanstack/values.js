@@ -1,5 +1,5 @@
 import { ForeignAnswer } from "../cluster/foreign.js";
-import { hasCode } from "../error.js";
+import { fallback, hasCode } from "../error.js";
 
 /** An offset of a stream is the number of messages before it, in 20 digits. */
 const offsetOf = (/** @type {number} */ count) => String(count).padStart(20, "0");
@@ -53,12 +53,7 @@ export class Values {
 
   /** length is 0 if there is no list. */
   async length() {
-    try {
-      return await this.#nodes.send(`${this.#path}?offset=now`, {}, nextOf);
-    } catch (error) {
-      if (hasCode(error, "stream_not_found")) return 0;
-      throw error;
-    }
+    return this.#nodes.send(`${this.#path}?offset=now`, {}, nextOf).catch(fallback(0, "stream_not_found"));
   }
 
   /**
@@ -116,10 +111,6 @@ export class Values {
   }
 
   async delete() {
-    try {
-      await this.#nodes.json(this.#path, { method: "DELETE" });
-    } catch (error) {
-      if (!hasCode(error, "stream_not_found")) throw error;
-    }
+    await this.#nodes.json(this.#path, { method: "DELETE" }).catch(fallback(null, "stream_not_found"));
   }
 }
