@@ -155,7 +155,7 @@ function withSteps(loop, steering, options, noRepeat, noted) {
     experimental_repairToolCall: repair,
     async prepareStep(/** @type {any} */ step) {
       checkApprovals(options, step);
-      const messages = (await steering.messagesFor(step)) ?? step.messages;
+      const messages = await steering.messagesFor(step);
       const prepared = await prepareStep?.({ ...step, messages: await noted(messages, step.model) });
       watch(loop, step, prepared);
       const model = prepared?.model ?? step.model; // here the SDK has turned the name of a model into the model

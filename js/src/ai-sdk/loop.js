@@ -9,16 +9,16 @@ import { markOf, marked, outputMetadata } from "./marks.js";
 
 /** Loop is one execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
 export class Loop {
-  /** The last answer of the model. @type {import("./answer.js").Recorded} */
-  #answer = { parts: [], calls: {} };
+  /** The last answer of the model that has its record. @type {import("./answer.js").Recorded} */
+  answer = { parts: [], calls: {} };
   /** The calls of the current model call that have no result, and wait for no approval. @type {Map<string, string>} */
   #open = new Map();
   /** The interrupts for approvals, by id. @type {Map<string, any>} */
   #approvals = new Map();
   /** Why the SDK has denied a call by itself. @type {Map<string, string>} */
   #denials = new Map();
-  /** @type {Promise<unknown>} */
-  #results = Promise.resolve();
+  /** Resolves when the results that no tool has returned are in the log. @type {Promise<unknown>} */
+  resultsStored = Promise.resolve();
   #needs;
   /** The calls that a step of a tool answers, until the SDK has reported their outcome. @type {Set<string>} */
   executed = new Set();
@@ -40,20 +40,12 @@ export class Loop {
   }
 
   /**
-   * answered says that a model call has its record.
-   * @param {import("./answer.js").Recorded} answer
-   */
-  answered(answer) {
-    this.#answer = answer;
-  }
-
-  /**
    * changeOf returns the events that give a call of the last answer another name or input, if it has not got them.
    * @param {{ toolCallId: string, toolName: string, input: string }} call
    * @param {import("./marks.js").Mark} [more]
    */
   changeOf({ toolCallId, toolName, input }, more) {
-    const { parts, calls } = this.#answer;
+    const { parts, calls } = this.answer;
     const made = parts.find((part) => part.type === "tool-call" && part.toolCallId === toolCallId);
     const [before, after] = [made?.input.trim() || "{}", input].map((text) => (parsed(text) === undefined ? text : canonical(parsed(text))));
     if (!made || (made.toolName === toolName && before === after)) return [];
@@ -70,11 +62,6 @@ export class Loop {
     this.#denials.delete(toolCallId);
   }
 
-  /** resultsStored resolves when the results that no tool has returned are in the log. */
-  resultsStored() {
-    return this.#results;
-  }
-
   /**
    * follow reads the SDK's stream to its end, and throws its first error.
    * @param {AsyncIterable<any>} parts
@@ -86,7 +73,7 @@ export class Loop {
       else if (part.type === "abort") errors.push(new Error(`the AI SDK has stopped: ${part.reason}`));
       else this.#take(part);
     }
-    await this.#results;
+    await this.resultsStored;
     if (errors.length > 0) throw errors[0];
     for (const interrupt of this.#approvals.values()) this.scope.note({ interrupt: restricted(interrupt, this.#needs) });
   }
@@ -127,7 +114,7 @@ export class Loop {
   #store(toolCallId, value, metadata) {
     this.#open.delete(toolCallId);
     const stored = this.steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(resultEvent(toolCallId, value, metadata)));
-    this.#results = Promise.allSettled([this.#results, stored]); // the log refuses it only if the call has a result
+    this.resultsStored = Promise.allSettled([this.resultsStored, stored]); // the log refuses it only if the call has a result
   }
 }
 

@@ -69,13 +69,13 @@ class ModelCall {
 
   async #answer() {
     const { parts, calls } = await this.#recorded();
-    this.#loop.answered(this.#own ?? { parts, calls });
+    this.#loop.answer = this.#own ?? { parts, calls };
     if (!this.#asked) this.#open({});
     for (const part of this.#asked ? this.#withheld : parts) this.#pass(part);
   }
 
   async #recorded() {
-    await this.#loop.resultsStored();
+    await this.#loop.resultsStored;
     const tokens = (/** @type {Recorded} */ { parts = [] }) => parts.flatMap(({ type, usage }) => (type === "finish" ? usageOf(this.#model, usage) : []));
     for (;;) {
       try {

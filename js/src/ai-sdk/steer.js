@@ -30,14 +30,13 @@ export class Steering {
   }
 
   /**
-   * messagesFor returns the messages for the next model call. It returns nothing if those of the SDK are complete.
+   * messagesFor returns the messages for the next model call.
    * @param {{ messages: any[] }} step the argument of `prepareStep`
    */
   async messagesFor(step) {
     if ("initialMessages" in step) this.#added = []; // since version 7, the SDK keeps the messages of the call before
     const inputs = await this.#read();
     if (inputs.length > 0) this.#added.push({ at: step.messages.length, messages: await this.#take(inputs) });
-    if (this.#added.length === 0) return undefined;
     const all = [...step.messages];
     for (const { at, messages } of this.#added.toReversed()) all.splice(at, 0, ...messages);
     return all;
@@ -53,7 +52,7 @@ export class Steering {
     const name = `steer:${model.slice(model.lastIndexOf("#") + 1)}`;
     if (!scope.past.wasCalled(scope.nextName(name)) && (!this.#options.steer || scope.past.wasCalled(model))) return [];
     await turn(); // the loop learns of the last results
-    await this.#loop.resultsStored();
+    await this.#loop.resultsStored;
     return scope.forUsers().inbox(name);
   }
 

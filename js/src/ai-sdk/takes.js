@@ -1,6 +1,7 @@
 // A run can take messages from the queue of its thread. For a chat, each of them ends an answer and begins the next one.
 import { copiesOf } from "../cluster/copies.js";
 import { isTaken } from "../cluster/history.js";
+import { readRun } from "../cluster/nodes.js";
 import { replyOf } from "./request.js";
 import { answerId, defined, toUIMessages } from "./ui-messages.js";
 
@@ -56,7 +57,7 @@ export class Takes {
    * @returns {Promise<{ takenBy: string, take?: Take } | undefined>}
    */
   async of(runId, signal) {
-    const { takenBy } = await this.#nodes.run(runId, { signal, patienceMs: Infinity });
+    const { takenBy } = await readRun(this.#nodes, runId, { signal, patienceMs: Infinity });
     return takenBy && { takenBy, take: (await this.#in(takenBy, signal)).find((take) => take.runId === runId) };
   }
 

@@ -1,5 +1,6 @@
 import { copiesOf } from "../cluster/copies.js";
 import { readBranch, readThread } from "../cluster/history.js";
+import { readRun } from "../cluster/nodes.js";
 import { follow } from "../cluster/tail.js";
 import { Given } from "./edits.js";
 import { eventAt, replyOf } from "./request.js";
@@ -151,7 +152,7 @@ export class Watcher {
     if (streams) return () => isNewest && this.#show((shown) => (answerIn(shown) < 0 ? shown : this.#withQueue(shown.slice(0, answerIn(shown) + 1), thread)));
     // The SDK can stop only its newest request. So this one must end, before the chat joins the answer to another tab.
     if (thread.queued?.some((run) => run.runId === runId)) return () => over.abort();
-    const { skipped, takenBy } = isNewest ? thread.runs[0] : await this.#nodes.run(runId, this.#init);
+    const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(this.#nodes, runId, this.#init);
     if (skipped) return takenBy ? undefined : () => over.abort(); // the request finds the run that has taken its question
     const messages = withAnswer(toUIMessages(await readBranch(this.#nodes, thread, { ...this.#init, runId, at: from + 1 })), reply);
     if (isNewest) return () => this.#show(() => this.#withQueue(messages, thread));

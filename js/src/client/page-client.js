@@ -5,7 +5,7 @@ import { checkEvents } from "../cluster/foreign.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { Level, endingsLevel, jobsLevel, retriesLevel } from "../cluster/level.js";
 import { changes, list } from "../cluster/lists.js";
-import { Nodes, runPath, threadPath } from "../cluster/nodes.js";
+import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
 import { Tenant } from "../cluster/tenant.js";
 import { fallback } from "../error.js";
@@ -137,7 +137,7 @@ export class PageClient {
    */
   async run(runId, options) {
     const { signal } = checkOptions("run", options);
-    return this._tenant.received(await this._nodes.run(this._tenant.inCluster(runId), { signal }).catch(fallback(null, "run_not_found")));
+    return this._tenant.received(await readRun(this._nodes, this._tenant.inCluster(runId), { signal }).catch(fallback(null, "run_not_found")));
   }
 
   /**

@@ -4,7 +4,7 @@ import { RunlogError, fallback } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { settlesWithin, unlessAborted } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
-import { threadPath } from "./nodes.js";
+import { readRun, threadPath } from "./nodes.js";
 import { follow, tail } from "./tail.js";
 
 /**
@@ -85,7 +85,7 @@ class Copies {
   async *tail(runId, { threadId, ...options }) {
     const init = { signal: options.signal, patienceMs: Infinity };
     for await (const { offset, event } of tail(this.#nodes, runId, { ...options, query: this.query })) {
-      const whole = this.#hasMark(event) ? await this.of((threadId ??= (await this.#nodes.run(runId, init)).threadId)).whole(event, init) : event;
+      const whole = this.#hasMark(event) ? await this.of((threadId ??= (await readRun(this.#nodes, runId, init)).threadId)).whole(event, init) : event;
       if (!whole) return yield* tail(this.#nodes, runId, { ...options, after: offset - 1 });
       yield { offset, event: whole };
     }

@@ -114,11 +114,6 @@ export class Nodes {
     });
   }
 
-  /** run returns the present state of a run. @param {string} runId @param {Init} [init] */
-  run(runId, init) {
-    return this.json(runPath(runId, "?consistency=linearizable"), init);
-  }
-
   /**
    * send resolves with what `use` makes of the first final answer. If `use` fails, for instance because the connection
    * breaks, the request is repeated. `use` must throw a ForeignAnswer if the answer is not from runlog.
@@ -428,6 +423,9 @@ const reasonOf = (error) => error?.cause?.message || error?.cause?.code || error
 
 /** @param {string} runId */
 export const runPath = (runId, rest = "") => `/v1/runs/${encodeURIComponent(runId)}${rest}`;
+
+/** readRun returns the present state of a run. @param {Nodes} nodes @param {string} runId @param {Init} [init] */
+export const readRun = (nodes, runId, init) => nodes.json(runPath(runId, "?consistency=linearizable"), init);
 
 /** @param {string} threadId */
 export const threadPath = (threadId, rest = "") => `/v1/threads/${encodeURIComponent(threadId)}${rest}`;

@@ -48,7 +48,7 @@ export class Claims {
   /** By this name the cluster knows which runs this host has given back. */
   #instance = crypto.randomUUID();
   /** The most runs that the next claim asks for. */
-  #portion = fewRuns;
+  portion = fewRuns;
   #hasClaimed = false;
   /** Ends the requests that follow the last claim. */
   #abandon = new AbortController();
@@ -82,11 +82,6 @@ export class Claims {
     }
   }
 
-  /** The most runs that the next claim should ask for. */
-  get portion() {
-    return Math.min(this.#portion, maxRuns);
-  }
-
   /**
    * next returns up to `max` runs. When the signal aborts, it returns the runs that the cluster has given until then.
    * @param {number} max
@@ -99,7 +94,7 @@ export class Claims {
     this.#hasClaimed = true;
     try {
       const runs = await this.#unlessHurried(key, max, this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs: Math.max(waitMs, 5000) + 2000, polls: true }));
-      this.#portion = Math.max(fewRuns, Math.floor(runs.length * 1.5));
+      this.portion = Math.min(Math.max(fewRuns, Math.floor(runs.length * 1.5)), maxRuns);
       return runs;
     } catch (error) {
       if (!signal.aborted) throw await explained(this.#nodes, error, this.#wanted.prefix);

@@ -1,3 +1,4 @@
+import { readRun } from "../cluster/nodes.js";
 import { CallInDoubt } from "../cluster/rejections.js";
 import { RunlogError, hasCode } from "../error.js";
 import { stepRecord } from "../events.js";
@@ -236,14 +237,12 @@ async function abandon(hold, error) {
  * @returns {Promise<number>}
  */
 async function tailOf(nodes, hold) {
-  try {
-    const { epoch, tail } = await nodes.run(hold.runId, hold.lastRequest);
-    return epoch === hold.epoch ? tail : hold.tail;
-  } catch (error) {
-    if (!(error instanceof RunlogError)) throw error;
-    return hold.tail;
-  }
+  const run = await lastLook(nodes, hold);
+  return run?.epoch === hold.epoch ? run.tail : hold.tail;
 }
+
+/** lastLook returns a run after the end of the work, if the cluster gives it. @param {import("../cluster/nodes.js").Nodes} nodes @param {Hold} hold */
+const lastLook = (nodes, hold) => readRun(nodes, hold.runId, hold.lastRequest).catch((error) => (error instanceof RunlogError ? undefined : Promise.reject(error)));
 
 /**
  * ended waits for the end that the cluster writes.
@@ -252,13 +251,10 @@ async function tailOf(nodes, hold) {
  * @returns {Promise<{ status?: string, tail: number, error?: { code?: string, message: string } }>}
  */
 async function ended(nodes, hold) {
-  try {
-    for (const end = Date.now() + 5000; Date.now() < end; await pause(20)) {
-      const run = await nodes.run(hold.runId, hold.lastRequest);
-      if (run.ended) return run;
-    }
-  } catch (error) {
-    if (!(error instanceof RunlogError)) throw error;
+  for (const end = Date.now() + 5000; Date.now() < end; await pause(20)) {
+    const run = await lastLook(nodes, hold);
+    if (!run) break;
+    if (run.ended) return run;
   }
   return hold;
 }

@@ -1,4 +1,5 @@
 import { readInput, readMessages } from "../cluster/history.js";
+import { readRun } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
 import { givenUp } from "../holding/hold.js";
 import { drop } from "../holding/leases.js";
@@ -140,7 +141,7 @@ export class Serving {
     const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
     const { runId, threadId, done } = this.#log._start(hold, agent, { input, onTakeover, result }, async (steps) => {
       const messages = await steps.completed(run.messages ?? (await readMessages(nodes, hold)));
-      const { metadata = {} } = run.metadata ? run : await nodes.run(run.runId, { signal: hold.signal, patienceMs: Infinity });
+      const { metadata = {} } = run.metadata ? run : await readRun(nodes, run.runId, { signal: hold.signal, patienceMs: Infinity });
       hold.signal.throwIfAborted();
       return { takenOver: tail > 1, input, messages, metadata, agent: run.agent, callerRunId: this.#log._tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus };
     });

@@ -79,7 +79,7 @@ export class Spans {
 }
 
 /** spanId is FNV-1a, as in the Go package internal/traceparent. @param {string} name */
-export function spanId(name) {
+function spanId(name) {
   let hash = 0xcbf29ce484222325n;
   for (const byte of new TextEncoder().encode(name)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
   return hash.toString(16).padStart(16, "0");

@@ -1,5 +1,5 @@
 import { RunlogError } from "../error.js";
-import { ChunkStreams } from "./chunk-streams.js";
+import { ChunkStreams, closesAll } from "./chunk-streams.js";
 import { differenceOf, hintOf, noticeOf } from "./comparison.js";
 
 /** How many characters one side may be ahead of the other one. */
@@ -10,7 +10,6 @@ const mostNotices = 4096;
 const searchEvents = 1024;
 const searchSize = 256 << 10;
 
-const walls = new Set(["RUN_STARTED", "RUN_FINISHED", "RUN_ERROR", "MESSAGES_SNAPSHOT"]);
 const notices = new Set(["CUSTOM", "RAW"]);
 const idOf = (/** @type {unknown} */ id) => (typeof id === "string" ? id : "");
 
@@ -65,7 +64,7 @@ export class Item {
     else if (/^(TOOL_CALL_RESULT|ACTIVITY_(SNAPSHOT|DELTA))$/.test(type)) this.bounds.push(message, reasoning);
     else if (/^TOOL_CALL_(START|END)$/.test(type)) this.bounds.push(call);
     else if (/^THINKING_TEXT_MESSAGE_(START|END)$/.test(type)) this.bounds.push("thinking");
-    this.wall = walls.has(type);
+    this.wall = closesAll.has(type);
     streams.take(this);
     /** The delta. It is empty for other events. */
     this.text = this.kind === "delta" || this.opens ? idOf(event.delta) : "";

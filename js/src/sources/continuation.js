@@ -1,8 +1,7 @@
 // What a source with `onTakeover: "continue"` cannot know: the ids that earlier hosts have used, and what they left open.
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../error.js";
-
-const withdrawn = { "runlog.withdrawn": true };
+import { withdrawal } from "../events.js";
 
 /**
  * afterEarlierHosts fits the events of a source to those that the run has already.
@@ -51,7 +50,7 @@ async function earlierEvents(nodes, { runId, signal }) {
       if (edge === "END") open.delete(key);
       if (edge !== "START") continue;
       if (kind !== "TOOL_CALL") used.add(messageId);
-      open.set(key, { type: `${kind}_END`, ...(kind === "TOOL_CALL" ? { toolCallId, metadata: withdrawn } : { messageId }) });
+      open.set(key, kind === "TOOL_CALL" ? withdrawal("CALL", toolCallId) : { type: `${kind}_END`, messageId });
     }
   } catch (error) {
     if (!hasCode(error, "forbidden")) throw error; // a host that may only write must know the run itself

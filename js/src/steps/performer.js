@@ -61,7 +61,7 @@ export class Performer {
    * @param {object} called what the step's first `begin` says about the call
    */
   async perform(task, called) {
-    const { name, scope } = task;
+    const { name, scope, awaited } = task, { admission, runner, waiter } = this.#parts;
     scope.throwIfStopped();
     const earlier = this.#earlierOf(task);
     await this.#catchUp(scope);
@@ -69,8 +69,8 @@ export class Performer {
     const inherited = start.past.recordOf(name);
     if (inherited) return this.#adopt(task, start, inherited);
     if (!task.repeat && start.past.isCutOff(name)) return this.#interrupt(task, start, earlier);
-    if (task.awaited) return this.#wait(task, task.awaited, start);
-    return this.#parts.runner.perform(task, start);
+    if (awaited) return outcomeOf(await admission.admit(task, () => waiter.perform(task, awaited, start)), task);
+    return runner.perform(task, start);
   }
 
   /**
@@ -159,16 +159,6 @@ export class Performer {
     const record = await storeInterruption(outbox, { name, call: earlier?.answered ? undefined : call });
     await scope.order.live();
     return this.#skip(task, record);
-  }
-
-  /**
-   * @param {Task} task
-   * @param {import("./waiter.js").Awaited} awaited
-   * @param {Start} start
-   */
-  async #wait(task, awaited, start) {
-    const { admission, waiter } = this.#parts;
-    return outcomeOf(await admission.admit(task, () => waiter.perform(task, awaited, start)), task);
   }
 
   /**

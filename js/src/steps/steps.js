@@ -1,5 +1,6 @@
 import { readExport, readInput, readQuestion } from "../cluster/history.js";
 import { jobsLevel, retriesLevel } from "../cluster/level.js";
+import { readRun } from "../cluster/nodes.js";
 import { readRejected } from "../conversation/attachments.js";
 import { EarlierRecords } from "../conversation/earlier-records.js";
 import { isRestricted, needsOf, restricted } from "../conversation/questions.js";
@@ -171,7 +172,7 @@ export class Steps {
 
   /** position returns the present end of the run's log. @returns {Promise<import("../cluster/history.js").Position>} */
   async position() {
-    const { tail } = await this.#nodes.run(this.runId, { signal: this.#hold.signal, patienceMs: Infinity });
+    const { tail } = await readRun(this.#nodes, this.runId, { signal: this.#hold.signal, patienceMs: Infinity });
     return { runId: this.runId, at: tail };
   }
 

@@ -1,7 +1,7 @@
 // What steps store, in the form that TanStack AI reads.
 import { copiesOf } from "../cluster/copies.js";
 import { isRetry, isTaken } from "../cluster/history.js";
-import { runPath } from "../cluster/nodes.js";
+import { readRun, runPath } from "../cluster/nodes.js";
 import { forModel } from "../conversation/instructions.js";
 import { isWithdrawal } from "../events.js";
 import { parsed } from "../json.js";
@@ -24,7 +24,7 @@ export async function* tailChunks(log, runId, options) {
     yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
     if (!isWithdrawal(event) && !isTaken(event) && !isRetry(event)) continue;
     const path = runPath(id, `/transcript?scope=branch&at=${offset + 1}&minOffset=${offset + 1}`);
-    const { messages } = await copies.of((threadId ??= (await log._nodes.run(id, { signal })).threadId)).read(path, { signal }, "branch");
+    const { messages } = await copies.of((threadId ??= (await readRun(log._nodes, id, { signal })).threadId)).read(path, { signal }, "branch");
     yield { type: "MESSAGES_SNAPSHOT", messages: toChatMessages(messages, { allowUntrustedInstructions: true }) };
   }
 }

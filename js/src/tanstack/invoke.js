@@ -29,11 +29,11 @@ export async function invoke(run, chat, given) {
   const loop = new Loop(scope, steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
   const history = withNewestAnswers(await run.history(), run.runId);
-  loop.restoreContext();
+  scope.restoreEarlier(loop.tools.context);
   loop.restrict(needsOf("approvalsNeed", approvalsNeed), history.interrupts, run.runId);
   const passed = options.messages ? [] : passedOver(history);
   const decided = decidedCalls(history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)));
-  loop.reserve(decided.map(([asked]) => asked));
+  loop.model.decided = new Set(decided.map(([asked]) => asked));
   history.messages = withResults(history.messages, await loop.deny(passed.map(({ interrupt }) => interrupt.toolCallId)));
   const input = run.input ?? (history.interrupts.length > 0 && (await /** @type {any} */ (run)[stepsMember].input())); // `record` gives none
   const { resume: answers, parentRunId } = { ...input, ...options };
@@ -42,7 +42,7 @@ export async function invoke(run, chat, given) {
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
   const readable = withNotes(options.messages ?? history.messages, history.messages, await /** @type {any} */ (run)[stepsMember].rejected(history.messages, options.adapter.model));
   const messages = options.messages ? forModel(readable, allowUntrustedInstructions) : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
-  loop.edit(editedCalls(history, resume, decided));
+  for (const call of editedCalls(history, resume, decided)) loop.tools.edits.set(call.toolCallId, callEvents(call));
   const letGo = scope.keepRun();
   steps.endWith(options.abortController?.signal);
   try {
@@ -128,8 +128,6 @@ class Loop {
   #scope;
   #steps;
   #takenOver;
-  #model;
-  #tools;
   #text = "";
   /** @type {"write" | undefined} */
   #needs;
@@ -149,15 +147,10 @@ class Loop {
     this.#steps = steps;
     this.#scope = scope;
     this.#takenOver = takenOver;
-    this.#model = new ModelCalls(steps);
-    this.#tools = new ToolCalls(scope, steps, options, noRepeat);
+    this.model = new ModelCalls(steps);
+    this.tools = new ToolCalls(scope, steps, options, noRepeat);
     /** The options of `chat` that use steps. */
-    this.options = { adapter: this.#model.adapter(options.adapter), ...this.#tools.options };
-  }
-
-  /** restoreContext gives the context the changes of the tools that an earlier run has finished. */
-  restoreContext() {
-    this.#scope.restoreEarlier(this.#tools.context);
+    this.options = { adapter: this.model.adapter(options.adapter), ...this.tools.options };
   }
 
   /**
@@ -168,27 +161,11 @@ class Loop {
    */
   restrict(needs, interrupts, runId) {
     this.#needs = needs;
-    this.#tools.isApproved = (id, toolName) => {
+    this.tools.isApproved = (id, toolName) => {
       const questions = interrupts.filter((asked) => decidedCalls([asked]).flat().includes(id));
       if (!needs && !questions.some(({ interrupt }) => isRestricted(interrupt))) return true;
       return questions.some((asked) => isApprovedBy(asked, runId) && asked.interrupt.metadata?.toolName === toolName);
     };
-  }
-
-  /**
-   * reserve keeps new calls from getting the ids of the calls that this run has answers for.
-   * @param {string[]} ids
-   */
-  reserve(ids) {
-    this.#model.decided = new Set(ids);
-  }
-
-  /**
-   * edit says which calls run with other arguments than the log has.
-   * @param {Array<Parameters<typeof callEvents>[0]>} calls
-   */
-  edit(calls) {
-    for (const call of calls) this.#tools.edits.set(call.toolCallId, callEvents(call));
   }
 
   /**
@@ -224,13 +201,13 @@ class Loop {
     if (type === "RUN_ERROR") this.#error = chunk;
     if (type.startsWith("RUN_") || type === "MESSAGES_SNAPSHOT") return; // the log has the messages
     if (type === "TEXT_MESSAGE_CONTENT") this.#text += chunk.delta;
-    if (this.#model.busy) {
-      if (type === "TOOL_CALL_START") this.#tools.answered.delete(toolCallId); // some models use an id again
-      if (type === "TOOL_CALL_RESULT") this.#tools.answered.add(toolCallId);
-      this.#model.show(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
+    if (this.model.busy) {
+      if (type === "TOOL_CALL_START") this.tools.answered.delete(toolCallId); // some models use an id again
+      if (type === "TOOL_CALL_RESULT") this.tools.answered.add(toolCallId);
+      this.model.show(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
     } else if (type === "TOOL_CALL_RESULT") {
-      const events = [...(this.#tools.edits.get(toolCallId) ?? []), resultOf(chunk)];
-      if (!this.#tools.answered.has(toolCallId)) await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
+      const events = [...(this.tools.edits.get(toolCallId) ?? []), resultOf(chunk)];
+      if (!this.tools.answered.has(toolCallId)) await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
     } else if (!type.startsWith("TOOL_CALL_") && !this.#repeats) {
       this.#scope.stream(chunk);
     }
@@ -238,7 +215,7 @@ class Loop {
 
   /** Whether the loop repeats what an earlier host has done. The log has the events of this part. */
   get #repeats() {
-    return this.#takenOver && !this.#model.worked && !this.#tools.worked;
+    return this.#takenOver && !this.model.worked && !this.tools.worked;
   }
 
   /** end notes how the run ends, and returns the text of the model. */

@@ -75,8 +75,8 @@ function isSame(saved, logged, isRecent) {
   const hasId = saved.id === logged.id && logged.id !== call?.id; // a call without a parent gives its id to its message
   if (!own) return hasId ? typeof saved.content !== "string" || (logged.content ?? "").startsWith(saved.content) : isRecent && !call && saved.content === logged.content;
   return (isRecent || hasId) && call !== undefined && asSent(own.id) === asSent(call.id) && own.function?.name === call.function.name
-    && (hasId || normal(own.function.arguments) === normal(call.function.arguments));
+    && (hasId || withoutSpaces(own.function.arguments) === withoutSpaces(call.function.arguments));
 }
 
 /** @param {string} args */
-const normal = (args) => args?.replace(/\s/g, "");
+const withoutSpaces = (args) => args?.replace(/\s/g, "");
