@@ -17,12 +17,12 @@ import { pause, settlesWithin } from "./src/platform/pause.js";
 import { onAbort, shared } from "./src/platform/signals.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { Steps } from "./src/steps/steps.js";
+/** @import { CheckOptions, Client, HandlerOptions, Hold, Named, Options, RecordOptions, ServeContext, ServeOptions } from "./src/types.js" */
 
 export { RunlogError, StepFailed, StepInterrupted, defineAgent };
 
-/** @typedef {import("./index.js").RecordOptions} RecordOptions */
-/** @typedef {string | import("./index.js").Agent} Named */
 /** @typedef {import("./src/hosting/serve.js").Options & { prefix: string }} Served */
+/** @typedef {(context: ServeContext<any, any>) => any} Answer */
 
 /** A claim sends this for a larger `maxTakeovers`, such as Infinity. */
 const mostTakeovers = 1_000_000;
@@ -34,7 +34,7 @@ const longestInvocationMs = 3_600_000;
 /**
  * runlog returns a client of a cluster.
  * @param {string | readonly string[]} urls
- * @param {import("./index.js").Options} [options]
+ * @param {Options} [options]
  */
 export const runlog = (urls, options) => new Runlog(urls, options);
 
@@ -57,12 +57,12 @@ export class Runlog extends PageClient {
   #invocations = new Set();
   /** Whether this is such a client. */
   #isInvocation;
-  /** This object, as the other modules see it. @type {import("./src/client/client.js").Client} */
+  /** This object, as the other modules see it. @type {Client} */
   #client = /** @type {any} */ (this);
 
   /**
    * @param {string | readonly string[] | Runlog} urls for an invocation, the client whose connections it uses
-   * @param {import("./index.js").Options} [options]
+   * @param {Options} [options]
    */
   constructor(urls, options) {
     super(urls, options);
@@ -101,7 +101,7 @@ export class Runlog extends PageClient {
 
   /**
    * _start calls an agent for a run that this process has.
-   * @param {import("./src/holding/hold.js").Hold} hold
+   * @param {Hold} hold
    * @param {any} source
    * @param {RecordOptions} options
    * @param {(steps: Steps) => Promise<object>} [more] returns further members of the agent's context
@@ -127,16 +127,16 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * @param {(context: import("./index.js").ServeContext<any, any>) => any} answer
-   * @param {import("./index.js").ServeOptions<Named>} [given]
+   * @param {Answer} answer
+   * @param {ServeOptions<Named>} [given]
    */
   async serve(answer, given = {}) {
     await this.#serve(answer, this.#checkServing("serve", answer, given));
   }
 
   /**
-   * @param {(context: import("./index.js").ServeContext<any, any>) => any} answer
-   * @param {import("./index.js").HandlerOptions<Named>} given
+   * @param {Answer} answer
+   * @param {HandlerOptions<Named>} given
    * @returns {(request: Request) => Promise<Response>}
    */
   handler(answer, given) {
@@ -163,7 +163,7 @@ export class Runlog extends PageClient {
    * checkServing returns the options that `serve` and `handler` have in common.
    * @param {"serve" | "handler"} method
    * @param {unknown} answer
-   * @param {import("./index.js").ServeOptions<Named>} given
+   * @param {ServeOptions<Named>} given
    * @returns {Served}
    */
   #checkServing(method, answer, given) {
@@ -182,7 +182,7 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * @param {(context: import("./index.js").ServeContext<any, any>) => any} answer
+   * @param {Answer} answer
    * @param {Served} options
    */
   async #serve(answer, options) {
@@ -200,7 +200,7 @@ export class Runlog extends PageClient {
   /**
    * work serves until this invocation is idle or its time is over. It returns the number of its runs when nothing is left to do,
    * because the platform can then freeze the process.
-   * @param {(context: import("./index.js").ServeContext<any, any>) => any} answer
+   * @param {Answer} answer
    * @param {Served} options
    * @param {{ arrivedAt: number, workMs: number, withinMs: number }} times the first is from `performance.now`
    */
@@ -220,8 +220,8 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * @param {(context: import("./index.js").ServeContext<any, any>) => unknown} agent
-   * @param {import("./index.js").CheckOptions<Named>} [given]
+   * @param {Answer} agent
+   * @param {CheckOptions<Named>} [given]
    */
   async check(agent, given) {
     if (typeof (given ?? {}) !== "object") throw wrong("the second argument of check", "an object with options", given);

@@ -2,6 +2,8 @@ import { callEvents, resultEvent } from "../events.js";
 import { withTexts } from "../records/shared-texts.js";
 import { toBase64 } from "../values.js";
 import { marked, outputMetadata } from "./marks.js";
+/** @import { Attempt, Json, Kind } from "../types.js" */
+/** @import { Mark } from "./marks.js" */
 
 /**
  * @typedef {Object} Recorded the value of the step of a model call
@@ -20,15 +22,15 @@ export class Answer {
   #calls = new Map();
   /** The id in the log of the last call with this id of the model. @type {Map<string, string>} */
   #callIds = new Map();
-  /** Texts and reasoning, by kind and id. @type {Map<string, { messageId: string, mark: import("./marks.js").Mark }>} */
+  /** Texts and reasoning, by kind and id. @type {Map<string, { messageId: string, mark: Mark }>} */
   #blocks = new Map();
   #index = 0;
   /** The message that the next call belongs to. */
   #parent;
 
   /**
-   * @param {import("../steps/attempt.js").Attempt} attempt
-   * @param {Record<string, any> | undefined} tools
+   * @param {Attempt} attempt
+   * @param {Json | undefined} tools
    */
   constructor(attempt, tools) {
     this.#tools = tools;
@@ -86,13 +88,13 @@ export class Answer {
     return part;
   }
 
-  /** @param {import("./marks.js").Mark} [more] */
+  /** @param {Mark} [more] */
   #nextMark(more) {
     return { step: this.#attempt.id, index: this.#index++, ...more };
   }
 
   /**
-   * @param {import("../events.js").Kind} kind
+   * @param {Kind} kind
    * @param {any} part
    */
   #block(kind, part) {

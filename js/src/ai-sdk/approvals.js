@@ -3,6 +3,7 @@ import { isApprovedBy, isRestricted } from "../conversation/questions.js";
 import { canonical, parsed } from "../json.js";
 import { encode } from "../values.js";
 import { markOf } from "./marks.js";
+/** @import { History, Json } from "../types.js" */
 
 /**
  * checkApprovals throws if the installed AI SDK would run a tool although the options ask for an approval. Old versions ignore
@@ -25,7 +26,7 @@ export function checkApprovals({ toolApproval, tools = {} }, step) {
  * write such messages.
  * @param {any[]} messages for the model
  * @param {string} runId
- * @param {() => Promise<import("../../index.js").History>} readHistory
+ * @param {() => Promise<History>} readHistory
  * @param {boolean} all whether each approval must come from `resume`, and not only those of restricted questions
  */
 export async function withRealApprovals(messages, runId, readHistory, all) {
@@ -50,8 +51,8 @@ export async function withRealApprovals(messages, runId, readHistory, all) {
 /**
  * isAsAsked reports whether a call has the tool and the input that the question has shown.
  * @param {any} call
- * @param {Record<string, any>} interrupt
- * @param {import("../../index.js").History["messages"]} messages
+ * @param {Json} interrupt
+ * @param {History["messages"]} messages
  */
 function isAsAsked({ toolName, input }, interrupt, messages) {
   const { name, arguments: args } = messages.flatMap(({ toolCalls }) => toolCalls ?? []).findLast(({ id }) => id === interrupt.toolCallId)?.function ?? {};

@@ -9,9 +9,9 @@ import { Given, addChunk } from "./edits.js";
 import { cancel, replyOf, send } from "./request.js";
 import { Overlap, Takes, questionsIn, replyAfter } from "./takes.js";
 import { toUIMessages } from "./ui-messages.js";
+/** @import { Reply } from "./request.js" */
 
 /**
- * @typedef {import("./request.js").Reply} Reply
  * @typedef {Object} Request
  * @property {Promise<Reply | undefined>} begun resolves when the run exists
  * @property {Reply} [reply] the result of `begun`
@@ -50,7 +50,7 @@ export class Conversation {
   #unwatched = new Given();
 
   /**
-   * @param {import("../client/client.js").Client} log
+   * @param {import("../types.js").Client} log
    * @param {string} chatId
    */
   constructor(log, chatId) {

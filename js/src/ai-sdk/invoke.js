@@ -11,6 +11,7 @@ import { toModelMessages } from "./model-messages.js";
 import { Steering } from "./steer.js";
 import { durableRepair, durableTool } from "./tools.js";
 import { passedOver } from "./ui-messages.js";
+/** @import { History, Steps } from "../types.js" */
 
 /** The steps of the runs that are in an `invoke`. @type {WeakSet<object>} */
 const invoking = new WeakSet();
@@ -72,7 +73,7 @@ function followTimeouts(loop, signal, timeout) {
 
 /**
  * messagesOf returns the history for the model. A call that the user has passed over instead of approving it is denied.
- * @param {import("../../index.js").History} history
+ * @param {History} history
  * @param {Loop} loop
  * @param {any[]} taken by an earlier `invoke` of this run
  * @param {Parameters<typeof toModelMessages>[1]} options
@@ -85,7 +86,7 @@ async function messagesOf({ messages, interrupts }, loop, taken, options) {
 
 /**
  * notesOf returns a function that replaces the attachments which a model has rejected. Each step can have another model.
- * @param {import("../steps/steps.js").Steps} steps
+ * @param {Steps} steps
  * @param {() => Promise<{ messages: any[] }>} history
  * @param {Steering} steering
  * @returns {(prompt: any[], model: any) => Promise<any[]>}

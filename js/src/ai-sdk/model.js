@@ -3,11 +3,8 @@ import { numberedCalls, shortIdOf } from "../conversation/call-ids.js";
 import { unlessAborted } from "../platform/pause.js";
 import { StepFailed, thrownIn } from "../steps/errors.js";
 import { Answer, recall } from "./answer.js";
-
-/**
- * @typedef {import("./loop.js").Loop} Loop
- * @typedef {import("./answer.js").Recorded} Recorded
- */
+/** @import { Recorded } from "./answer.js" */
+/** @import { Loop } from "./loop.js" */
 
 /**
  * durableModel returns a model whose calls are steps.

@@ -9,10 +9,9 @@ import { digest } from "../platform/digest.js";
 import { fromQuestion, resultOf } from "./from-ui.js";
 import { Rewrite } from "./rewrite.js";
 import { answerId, sameCall } from "./ui-messages.js";
+/** @import { AskOptions, Branch, Client, Nodes, RunInfo } from "../types.js" */
 
 /**
- * @typedef {import("../client/client.js").Client} Client
- * @typedef {import("../cluster/history.js").Branch} Branch
  * @typedef {Object} ChatRequest
  * @property {string} chatId
  * @property {any[]} messages
@@ -59,7 +58,7 @@ export async function cancel(log, runId) {
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {object} input
- * @param {import("../../index.js").AskOptions} options
+ * @param {AskOptions} options
  */
 async function ask(log, { chatId, body }, input, options) {
   const create = (/** @type {typeof options} */ more) => log.ask({ ...input, forwardedProps: body }, { threadId: chatId, onBusy: "reject", ...options, ...more });
@@ -131,7 +130,7 @@ async function sendDecisions(log, request) {
 }
 
 /**
- * @param {import("../cluster/nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {string} runId
  * @param {number} offset
  * @param {import("../cluster/history.js").Init} [init]
@@ -158,7 +157,7 @@ function resumeOf({ interrupts }, parts) {
  * continuation returns the input with the page's approvals and tool outputs. It returns nothing if the log has them
  * already, unless the answer has stopped after its tools: then the page wants the next model call.
  * @param {Client} log
- * @param {import("../../index.js").RunInfo} run the last one of the branch
+ * @param {RunInfo} run the last one of the branch
  * @param {Branch} branch
  * @param {any} logged the answer in the log
  * @param {any} answer of the page

@@ -3,11 +3,9 @@ import { readBranch } from "../cluster/history.js";
 import { fromUIMessage, resultOf } from "./from-ui.js";
 import { markOf, marked } from "./marks.js";
 import { sourcedMessages } from "./ui-messages.js";
+/** @import { Branch, Nodes, Thread } from "../types.js" */
 
-/**
- * @typedef {import("../cluster/history.js").Branch} Branch
- * @typedef {{ parentRunId: string } | { newBranch: true }} Place
- */
+/** @typedef {{ parentRunId: string } | { newBranch: true }} Place */
 
 /** Rewrite turns the newest branch of a thread into the conversation that a page wants. */
 export class Rewrite {
@@ -18,8 +16,8 @@ export class Rewrite {
   #sources;
 
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
-   * @param {import("../cluster/history.js").Thread} thread
+   * @param {Nodes} nodes
+   * @param {Thread} thread
    * @param {Branch} branch
    */
   constructor(nodes, thread, branch) {

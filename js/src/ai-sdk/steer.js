@@ -2,8 +2,9 @@
 import { turn } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
 import { toModelMessages } from "./model-messages.js";
+/** @import { Json, RecordContext } from "../types.js" */
 
-/** The messages that loops have taken, for a later loop of the same scope. @type {(scope: object) => Array<Record<string, any>>} */
+/** The messages that loops have taken, for a later loop of the same scope. @type {(scope: object) => Json[]} */
 const takenIn = perObject(() => []);
 
 /** Steering reads the inbox before the model calls of one loop. */
@@ -17,7 +18,7 @@ export class Steering {
   taken;
 
   /**
-   * @param {import("../../index.js").RecordContext} run
+   * @param {RecordContext} run
    * @param {import("./loop.js").Loop} loop
    * @param {{ steer?: unknown, allowUntrustedInstructions?: boolean }} options
    */
@@ -44,7 +45,7 @@ export class Steering {
 
   /**
    * read does what an earlier host has done before this model call. So a deploy can turn `steer` on or off.
-   * @returns {Promise<Array<Record<string, any>>>}
+   * @returns {Promise<Json[]>}
    */
   async #read() {
     const { scope } = this.#loop;
@@ -58,7 +59,7 @@ export class Steering {
 
   /**
    * take returns the new messages of inputs, for the model. Clients of AG-UI send the whole conversation with each input.
-   * @param {Array<Record<string, any>>} inputs
+   * @param {Json[]} inputs
    */
   async #take(inputs) {
     const known = new Set([...(await this.#run.history()).messages, ...this.taken].map(({ id }) => id));

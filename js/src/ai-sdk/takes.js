@@ -4,9 +4,10 @@ import { isTaken } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { replyOf } from "./request.js";
 import { answerId, defined, toUIMessages } from "./ui-messages.js";
+/** @import { Branch, Nodes, Thread } from "../types.js" */
+/** @import { Reply } from "./request.js" */
 
 /**
- * @typedef {import("./request.js").Reply} Reply
  * @typedef {Object} Take the place in a run where it has taken a queued run with a question
  * @property {string} runId the queued run
  * @property {number} offset
@@ -36,14 +37,14 @@ export class Takes {
   #nodes;
   #known = { runId: "", after: -1, hasSpoken: false, takes: /** @type {Take[]} */ ([]) };
 
-  /** @param {import("../cluster/nodes.js").Nodes} nodes */
+  /** @param {Nodes} nodes */
   constructor(nodes) {
     this.#nodes = nodes;
   }
 
   /**
    * inNewest returns the takes of the newest run of a thread, oldest first.
-   * @param {import("../cluster/history.js").Thread} thread
+   * @param {Thread} thread
    * @param {AbortSignal} [signal]
    */
   async inNewest({ runs: [run], hasNewerRuns }, signal) {
@@ -102,7 +103,7 @@ export class Overlap {
  * splitAt returns what a chat shows before and after an answer of a run with takes. The later answers are not in it, because
  * the chat streams them next.
  * @param {Reply} reply
- * @param {import("../cluster/history.js").Branch} branch with all that the run has written
+ * @param {Branch} branch with all that the run has written
  * @param {Take} [first] the first take, if the run is open. Its calls in earlier answers can still get their results
  */
 export function splitAt({ messageId }, branch, first) {

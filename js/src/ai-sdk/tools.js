@@ -1,8 +1,7 @@
 import { StepFailed } from "../steps/errors.js";
 import { encode } from "../values.js";
 import { outputMetadata } from "./marks.js";
-
-/** @typedef {import("./loop.js").Loop} Loop */
+/** @import { Loop } from "./loop.js" */
 
 /**
  * durableTool returns a tool whose calls are steps. A tool of the page or of the provider stays as it is.

@@ -5,7 +5,7 @@ import { Watcher } from "./watcher.js";
 
 /**
  * chatTransport returns the transport for `useChat`. ai-sdk.d.ts describes it.
- * @param {import("../client/client.js").Client} log
+ * @param {import("../types.js").Client} log
  * @param {unknown[]} extra
  */
 export function chatTransport(log, ...extra) {

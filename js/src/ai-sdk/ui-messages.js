@@ -1,13 +1,12 @@
 // AG-UI messages as UI messages of the AI SDK.
 import { parsed } from "../json.js";
 import { findCall, markOf, resultState } from "./marks.js";
+/** @import { History } from "../types.js" */
+/** @import { Mark } from "./marks.js" */
 
-/**
- * @typedef {import("../../index.js").History} History
- * @typedef {{ id?: string, hasCalls: boolean, parts: Array<{ index: number, part: any }> }} ModelStep the parts of one model call
- */
+/** @typedef {{ id?: string, hasCalls: boolean, parts: Array<{ index: number, part: any }> }} ModelStep the parts of one model call */
 
-/** The model call of each `step-start`, and the place of each other part in the answer of that call. @type {WeakMap<object, import("./marks.js").Mark>} */
+/** The model call of each `step-start`, and the place of each other part in the answer of that call. @type {WeakMap<object, Mark>} */
 export const places = new WeakMap();
 
 /** @param {string | undefined} questionId */
@@ -99,7 +98,7 @@ function* answerParts(message, calls) {
 
 /**
  * @param {ModelStep[]} steps
- * @param {import("./marks.js").Mark} mark
+ * @param {Mark} mark
  * @param {any} part
  */
 function add(steps, { step: id, index = 0 }, part) {
@@ -116,7 +115,7 @@ function add(steps, { step: id, index = 0 }, part) {
  * @param {boolean} isLast
  */
 function joined(steps, isLast) {
-  const placed = (/** @type {object} */ part, /** @type {import("./marks.js").Mark} */ place) => (places.set(part, place), part);
+  const placed = (/** @type {object} */ part, /** @type {Mark} */ place) => (places.set(part, place), part);
   return steps.flatMap(({ id, parts }, i) => [
     placed({ type: "step-start" }, { step: id }),
     ...parts.sort((a, b) => a.index - b.index).map(({ part, index }) => placed(defined(isLast && i === steps.length - 1 ? part : closed(part)), { index })),

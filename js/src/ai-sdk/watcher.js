@@ -6,12 +6,10 @@ import { Given } from "./edits.js";
 import { eventAt, replyOf } from "./request.js";
 import { replyAfter, splitAt } from "./takes.js";
 import { sameCall, toUIMessages } from "./ui-messages.js";
+/** @import { Client, Json, RunInfo, Thread } from "../types.js" */
+/** @import { Reply } from "./request.js" */
 
-/**
- * @typedef {import("../cluster/history.js").Thread} Thread
- * @typedef {import("./request.js").Reply} Reply
- * @typedef {() => void} Update changes the chat. It is called only if no request has changed since the thread was read
- */
+/** @typedef {() => void} Update changes the chat. It is called only if no request has changed since the thread was read */
 
 /** Watcher keeps a chat equal to its thread: it loads the history and the queue, and joins the answers that other tabs have begun. */
 export class Watcher {
@@ -36,7 +34,7 @@ export class Watcher {
   #queued = [];
 
   /**
-   * @param {import("../client/client.js").Client} log
+   * @param {Client} log
    * @param {import("./conversation.js").Conversation} conversation
    * @param {any} chat a Chat, or what `useChat` returns. Only its functions are up to date
    * @param {import("../../ai-sdk.js").WatchOptions} options
@@ -103,7 +101,7 @@ export class Watcher {
 
   /**
    * failureOf returns the error that a page has got if it was there when a run failed.
-   * @param {import("../../index.js").RunInfo | undefined} run
+   * @param {RunInfo | undefined} run
    */
   async #failureOf(run) {
     if (run?.status !== "failed" && run?.status !== "lost") return undefined;
@@ -218,7 +216,7 @@ export class Watcher {
   }
 }
 
-/** @param {{ messages: Array<Record<string, any>> }} run */
+/** @param {{ messages: Json[] }} run */
 const questionsOf = ({ messages }) => toUIMessages(messages.filter(({ role }) => role === "user"));
 
 /**

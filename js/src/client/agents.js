@@ -1,6 +1,7 @@
 // Declared agents. Their types exist only for the compiler: index.d.ts has them.
 import { checkName } from "../options/checks.js";
 import { warnOfOptions } from "../options/names.js";
+/** @import { Agent, Named } from "../types.js" */
 
 /** A process can have several copies of this package, so a class would not do. */
 const mark = Symbol.for("@runlog/client/1/agent");
@@ -18,13 +19,13 @@ export function defineAgent(name, ...extra) {
 
 /**
  * @param {any} value
- * @returns {value is import("../../index.js").Agent}
+ * @returns {value is Agent}
  */
 export const isDeclared = (value) => value?.[mark] === true;
 
 /**
  * agentOf returns the name that the option `agent` gives. `null` means absent.
- * @param {string | import("../../index.js").Agent | null | undefined} agent
+ * @param {Named | null | undefined} agent
  */
 export function agentOf(agent) {
   if (isDeclared(agent)) return agent.name;

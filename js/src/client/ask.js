@@ -7,14 +7,15 @@ import { warnOfEmptied } from "../values.js";
 import { warnOnce } from "../warnings.js";
 import { agentOf, isDeclared } from "./agents.js";
 import { attachmentsOf, checkAttachments, naming } from "./input-files.js";
+/** @import { Client, Named } from "../types.js" */
 
-/** @typedef {import("../../index.js").AskOptions<string | import("../../index.js").Agent>} AskOptions */
+/** @typedef {import("../../index.js").AskOptions<Named>} AskOptions */
 
 const queueing = ["enqueue", "interrupt"];
 
 /**
  * ask creates a run without a host.
- * @param {import("./client.js").Client} log
+ * @param {Client} log
  * @param {object} input
  * @param {AskOptions} options
  */
@@ -46,7 +47,7 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
 
 /**
  * retry creates the run that continues a failed or lost one.
- * @param {import("./client.js").Client} log
+ * @param {Client} log
  * @param {string} failed
  * @param {{ force?: boolean, signal?: AbortSignal }} options
  */

@@ -15,18 +15,17 @@ import { agentOf } from "./agents.js";
 import { ask, retry } from "./ask.js";
 import { resultOf } from "./result.js";
 import { schedule, unschedule } from "./schedules.js";
-
-/** @typedef {string | import("../../index.js").Agent} Named */
+/** @import { AskOptions, Client, Hit, Named, Options, ScheduleOptions } from "../types.js" */
 
 /** PageClient creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
 export class PageClient {
   #keepWaiting;
-  /** This object, as the other modules see it. @type {import("./client.js").Client} */
+  /** This object, as the other modules see it. @type {Client} */
   #client = /** @type {any} */ (this);
 
   /**
    * @param {string | readonly string[] | PageClient} urls or the client whose connections it uses
-   * @param {import("../../index.js").Options} [options]
+   * @param {Options} [options]
    */
   constructor(urls, options) {
     const { takeoverMs = 60_000, keepWaiting, tenant, ...connection } = checkOptions("runlog", options);
@@ -41,7 +40,7 @@ export class PageClient {
 
   /**
    * @param {object} input
-   * @param {import("../../index.js").AskOptions<Named>} [given]
+   * @param {AskOptions<Named>} [given]
    */
   async ask(input, given = {}) {
     if (typeof given === "string") throw wrong("the second argument of ask", "an object with options such as agent", given);
@@ -49,10 +48,7 @@ export class PageClient {
     return ask(this.#client, input, { ...options, takeoverMs, keepWaiting: options.keepWaiting ?? this.#keepWaiting });
   }
 
-  /**
-   * @param {string} runId
-   * @param {{ force?: boolean, signal?: AbortSignal }} [options]
-   */
+  /** @type {Client["retry"]} */
   async retry(runId, options) {
     if (typeof options === "boolean") throw wrong("the second argument of retry", "an object such as { force: true }", options);
     return retry(this.#client, runId, checkOptions("retry", options));
@@ -61,13 +57,13 @@ export class PageClient {
   /**
    * @param {string} id
    * @param {object} input
-   * @param {import("../../index.js").ScheduleOptions<Named>} options
+   * @param {ScheduleOptions<Named>} options
    */
   schedule(id, input, options) {
     return schedule(this.#client, id, input, options);
   }
 
-  /** @param {{ prefix?: string, signal?: AbortSignal }} [options] */
+  /** @type {Client["schedules"]} */
   async *schedules(options = {}) {
     if (typeof options !== "object") throw wrong("the argument of schedules", "an object with prefix", options);
     checkOptions("schedules", options);
@@ -75,18 +71,12 @@ export class PageClient {
     yield* list(this.#client, "schedules", options);
   }
 
-  /**
-   * @param {string} id
-   * @param {{ signal?: AbortSignal }} [options]
-   */
+  /** @type {Client["unschedule"]} */
   async unschedule(id, options) {
     return unschedule(this.#client, id, checkOptions("unschedule", options).signal);
   }
 
-  /**
-   * @param {string} runId
-   * @param {{ after?: number, live?: boolean, signal?: AbortSignal }} [options]
-   */
+  /** @type {Client["tail"]} */
   async *tail(runId, options = {}) {
     for await (const { offset, event } of tail(this._nodes, this._tenant.inCluster(runId), checkOptions("tail", options))) {
       yield { offset, event: this._tenant.receivedEvent(event) };
@@ -102,10 +92,7 @@ export class PageClient {
     return resultOf(this.#client, runId, agentOf(agent), signal);
   }
 
-  /**
-   * @param {string} threadId
-   * @param {{ after?: string, signal?: AbortSignal }} [options]
-   */
+  /** @type {Client["follow"]} */
   async *follow(threadId, options = {}) {
     for await (const { cursor, event } of copiesOf(this._nodes).follow(this._tenant.inCluster(threadId), checkOptions("follow", options))) {
       yield { cursor, event: this._tenant.receivedEvent(event) };
@@ -131,29 +118,20 @@ export class PageClient {
     });
   }
 
-  /**
-   * @param {string} runId
-   * @param {{ signal?: AbortSignal }} [options]
-   */
+  /** @type {Client["run"]} */
   async run(runId, options) {
     const { signal } = checkOptions("run", options);
     return this._tenant.received(await readRun(this._nodes, this._tenant.inCluster(runId), { signal }).catch(fallback(null, "run_not_found")));
   }
 
-  /**
-   * @param {string} threadId
-   * @param {{ signal?: AbortSignal }} [options]
-   */
+  /** @type {Client["thread"]} */
   async thread(threadId, options) {
     const { signal } = checkOptions("thread", options);
     const id = this._tenant.inCluster(threadId);
     return this._tenant.received(await copiesOf(this._nodes).of(id).read(threadPath(id, "?consistency=linearizable"), { signal }, "thread"));
   }
 
-  /**
-   * @param {string} threadId
-   * @param {{ signal?: AbortSignal }} [options]
-   */
+  /** @type {Client["history"]} */
   async history(threadId, options) {
     const { signal } = checkOptions("history", options);
     const thread = await readThread(this._nodes, this._tenant.inCluster(threadId), { signal });
@@ -161,32 +139,29 @@ export class PageClient {
     return this._tenant.received({ messages, interrupts });
   }
 
-  /**
-   * @param {string} words
-   * @param {import("../../index.js").SearchOptions<Named>} [options]
-   */
+  /** @type {Client["search"]} */
   async search(words, options) {
     const { limit, cursor, ...filter } = checkOptions("search", options);
     const page = await this._nodes.json(`/v1/search?${await filterQuery(this.#client, filter, { q: words, limit, cursor })}`, { signal: filter.signal });
-    return { ...page, hits: page.hits.map((/** @type {import("../../index.js").Hit} */ hit) => this._tenant.received(hit)) };
+    return { ...page, hits: page.hits.map((/** @type {Hit} */ hit) => this._tenant.received(hit)) };
   }
 
-  /** @param {import("../../index.js").RunFilter<Named> & { signal?: AbortSignal }} [options] */
+  /** @type {Client["stats"]} */
   async stats(options = {}) {
     return this._nodes.json(`/v1/stats?${await filterQuery(this.#client, checkOptions("stats", options))}`, { signal: options.signal });
   }
 
-  /** @param {import("../../index.js").ThreadListOptions<Named>} [options] */
+  /** @type {Client["threads"]} */
   async *threads(options) {
     yield* list(this.#client, "threads", checkOptions("threads", options));
   }
 
-  /** @param {import("../../index.js").RunListOptions<Named>} [options] */
+  /** @type {Client["runs"]} */
   async *runs(options) {
     yield* list(this.#client, "runs", checkOptions("runs", options));
   }
 
-  /** @param {{ prefix?: string, threadId?: string, agent?: Named, status?: string, signal?: AbortSignal }} [options] */
+  /** @type {Client["interrupts"]} */
   async *interrupts(options = {}) {
     checkOptions("interrupts", options);
     const isFiltered = (options.threadId ?? options.agent ?? undefined) !== undefined;
@@ -194,15 +169,12 @@ export class PageClient {
     yield* list(this.#client, "interrupts", options);
   }
 
-  /** @param {{ from?: number | "tail", signal?: AbortSignal }} [options] */
+  /** @type {Client["changes"]} */
   async *changes(options) {
     yield* changes(this.#client, checkOptions("changes", options));
   }
 
-  /**
-   * @param {string} threadId
-   * @param {{ metadata: object | null, signal?: AbortSignal }} patch
-   */
+  /** @type {Client["patchThread"]} */
   async patchThread(threadId, patch) {
     const { metadata, signal } = checkOptions("patchThread", patch);
     checkName("the thread of patchThread", threadId ?? null);
@@ -211,31 +183,21 @@ export class PageClient {
     return this._tenant.received(await this._nodes.json(threadPath(this._tenant.inCluster(threadId)), { method: "PATCH", json: { metadata }, signal }));
   }
 
-  /**
-   * @param {string} threadId
-   * @param {{ signal?: AbortSignal }} [options]
-   */
+  /** @type {Client["deleteThread"]} */
   async deleteThread(threadId, options) {
     const { signal } = checkOptions("deleteThread", options);
     checkName("the thread of deleteThread", threadId ?? null);
     await this._nodes.json(threadPath(this._tenant.inCluster(threadId)), { method: "DELETE", signal });
   }
 
-  /**
-   * @param {string} runId
-   * @param {{ reason?: string, withinMs?: number, signal?: AbortSignal }} [options]
-   */
+  /** @type {Client["cancel"]} */
   async cancel(runId, options) {
     const { reason, withinMs, signal } = checkOptions("cancel", options);
     await this._nodes.json(runPath(this._tenant.inCluster(runId), "/cancel"), { method: "POST", json: { reason, withinMs }, signal })
       .catch(fallback(null, "run_ended")); // it has its end
   }
 
-  /**
-   * @param {import("../../index.js").Grant[]} grants
-   * @param {{ expiresInMs?: number, sub?: string, signal?: AbortSignal }} [options]
-   * @returns {Promise<string>}
-   */
+  /** @type {Client["ticket"]} */
   async ticket(grants, options) {
     const { expiresInMs, sub, signal } = checkOptions("ticket", options);
     for (const grant of grants) checkFixed("runs", checkOptions("a grant", grant).runs ?? {});

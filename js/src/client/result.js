@@ -1,6 +1,7 @@
 import { runPath } from "../cluster/nodes.js";
 import { RunlogError, hasCode } from "../error.js";
 import { pause } from "../platform/pause.js";
+/** @import { Client, RunInfo } from "../types.js" */
 
 /** How long one request waits. Proxies often end a request after 30 s. */
 const waitMs = 5000;
@@ -9,7 +10,7 @@ const againMs = 200;
 
 /**
  * resultOf waits for the end of a run, and returns the `result` of its RUN_FINISHED.
- * @param {import("./client.js").Client} log
+ * @param {Client} log
  * @param {string} runId
  * @param {string | undefined} agent that the run must have
  * @param {AbortSignal | undefined} signal
@@ -27,6 +28,6 @@ export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent,
   }
 }
 
-/** @param {import("../../index.js").RunInfo} run */
+/** @param {RunInfo} run */
 const notCompleted = (run) =>
   new RunlogError("not_completed", `run ${run.runId} has ended with the status ${run.status}${run.error?.message ? `: ${run.error.message}` : ""}`, { problem: { run } });

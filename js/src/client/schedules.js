@@ -4,15 +4,14 @@ import { checkName, limitOf, priorityOf, timeoutOf, wrong } from "../options/che
 import { refuseMistakes } from "../options/names.js";
 import { warnOfEmptied } from "../values.js";
 import { agentOf } from "./agents.js";
-
-/** @typedef {import("./client.js").Client} Client */
+/** @import { Client, Named, ScheduleOptions } from "../types.js" */
 
 /**
  * schedule creates or replaces a schedule.
  * @param {Client} log
  * @param {string} id
  * @param {object} input
- * @param {import("../../index.js").ScheduleOptions<string | import("../../index.js").Agent>} options
+ * @param {ScheduleOptions<Named>} options
  */
 export async function schedule(log, id, input, options) {
   const path = pathOf(log, id);

@@ -1,11 +1,10 @@
 import { RunlogError, fallback, hasCode } from "../error.js";
 import { warnOnce } from "../warnings.js";
-
-/** @typedef {import("../../index.js").Grant} Grant */
+/** @import { Grant, Nodes } from "../types.js" */
 
 /**
  * grantsOf returns what the client's credential allows. It returns nothing if the cluster serves everybody.
- * @param {import("./nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {{ signal?: AbortSignal, patienceMs?: number }} init
  * @returns {Promise<Grant[] | undefined>}
  */
@@ -16,7 +15,7 @@ export async function grantsOf(nodes, init) {
 
 /**
  * explained returns the error of a claim. If the credential is the cause, the error also says what it allows.
- * @param {import("./nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {unknown} error
  * @param {string} prefix
  */

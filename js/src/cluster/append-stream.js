@@ -1,7 +1,7 @@
 import { turn } from "../platform/pause.js";
 import { lineGroups } from "./lines.js";
-
-/** @typedef {import("./appends.js").Appended} Appended */
+/** @import { Appended } from "./appends.js" */
+/** @import { Answer, Upload } from "./node-http.js" */
 
 /** How long a new stream may need to show that it works. A proxy that holds requests back never shows it. */
 const probeMs = 2000;
@@ -20,7 +20,7 @@ export class AppendStream {
   #nodes;
   #address;
   #stop = new AbortController();
-  /** @type {import("./node-http.js").Upload | undefined} */
+  /** @type {Upload | undefined} */
   #request;
   /** The appends without an answer, the oldest first. @type {Map<number, { at: number, settle: (answer?: Appended) => void }>} */
   #open = new Map();
@@ -70,7 +70,7 @@ export class AppendStream {
   async #run() {
     const timer = setInterval(() => this.#check(), 500);
     /** @type {any} */ (timer).unref();
-    const upload = (/** @type {import("./node-http.js").Upload} */ request) => {
+    const upload = (/** @type {Upload} */ request) => {
       this.#request?.destroy(); // its credential had expired
       (this.#request = request).once("socket", (socket) => socket.unref()); // only an append keeps the process alive
       request.write("\n"); // the node answers with an empty line
@@ -85,7 +85,7 @@ export class AppendStream {
   }
 
   /**
-   * @param {import("./node-http.js").Answer} response
+   * @param {Answer} response
    * @param {{ release(): void }} attempt
    */
   async #read({ body }, attempt) {

@@ -6,12 +6,10 @@ import { settlesWithin, unlessAborted } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
 import { readRun, threadPath } from "./nodes.js";
 import { follow, tail } from "./tail.js";
+/** @import { Nodes } from "../types.js" */
+/** @import { Init } from "./nodes.js" */
 
-/**
- * @typedef {import("./nodes.js").Nodes} Nodes
- * @typedef {import("./nodes.js").Init} Init
- * @typedef {{ known: string, messages: any[], runIds?: string[] }} Lists of an answer, with their marks
- */
+/** @typedef {{ known: string, messages: any[], runIds?: string[] }} Lists of an answer, with their marks */
 
 /** A client keeps the thread that it has read last, and so many characters of other threads. */
 const othersChars = 32 << 20;

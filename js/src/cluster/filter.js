@@ -1,11 +1,12 @@
 import { timeOfDate, wrong } from "../options/checks.js";
 import { retriesLevel } from "./level.js";
+/** @import { Client, Named, RunFilter } from "../types.js" */
 
 /**
  * filterQuery returns the query string of a list, a search or statistics. A program with a tenant gets only what belongs to this
  * tenant, also from a node that serves everybody.
- * @param {import("../client/client.js").Client} log
- * @param {import("../../index.js").RunFilter<string | import("../../index.js").Agent> & { signal?: AbortSignal }} filter
+ * @param {Client} log
+ * @param {RunFilter<Named> & { signal?: AbortSignal }} filter
  * @param {Record<string, string | number | boolean | undefined>} [more] other parameters
  * @param {string[]} [newer] the parameters beside `metadata` that an older node would ignore
  */

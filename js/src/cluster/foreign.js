@@ -1,6 +1,7 @@
 // Tells the answers of runlog from those of a proxy, a gateway or a login page. Such an answer never says what has happened to a request.
 import { RunlogError } from "../error.js";
 import { isObject, parsed } from "../json.js";
+/** @import { Answer } from "./node-http.js" */
 
 /**
  * The JSON of a successful answer has one of these members, in every version of runlog. Other routes may have any object.
@@ -34,7 +35,7 @@ export class ForeignAnswer extends Error {
 
 /**
  * problemOf returns the error of a rejected request. It throws a ForeignAnswer if runlog has not rejected it.
- * @param {import("./node-http.js").Answer} response
+ * @param {Answer} response
  */
 export async function problemOf(response) {
   const text = await response.text();
@@ -45,7 +46,7 @@ export async function problemOf(response) {
 
 /**
  * jsonOf returns the JSON of a successful answer, or "" for 204. It throws a ForeignAnswer if runlog does not answer in this way.
- * @param {import("./node-http.js").Answer} response
+ * @param {Answer} response
  * @param {string} path
  * @param {string} [method]
  */
@@ -60,7 +61,7 @@ export async function jsonOf(response, path, method) {
 
 /**
  * checkEvents throws a ForeignAnswer unless a successful answer has server-sent events, or says that there are no more.
- * @param {import("./node-http.js").Answer} response
+ * @param {Answer} response
  */
 export async function checkEvents(response) {
   if (response.status !== 204 && !response.headers.get("Content-Type")?.startsWith("text/event-stream")) throw new ForeignAnswer(response, await response.text());

@@ -4,11 +4,10 @@ import { RunlogError, hasCode } from "../error.js";
 import { isStepRecord } from "../events.js";
 import { copiesOf } from "./copies.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
+/** @import { History, Hold, Json, Nodes, RunInfo, ThreadInfo } from "../types.js" */
 
 /**
- * @typedef {import("./nodes.js").Nodes} Nodes
- * @typedef {import("../../index.js").History} History
- * @typedef {import("../../index.js").ThreadInfo & { runs: import("../../index.js").RunInfo[], hasNewerRuns: boolean }} Thread `runs` has the
+ * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has the
  *   newest run that has had its turn. Newer runs are queued, were removed from the queue, or were taken by that run
  * @typedef {History & { runIds: string[] }} Branch `runIds` begins with the oldest run
  * @typedef {{ signal?: AbortSignal, patienceMs?: number }} Init
@@ -32,7 +31,7 @@ export function withNewestAnswers({ messages, interrupts }, runId) {
   return { messages: messages.filter(({ toolCallId, metadata }, at) => !(at > last && metadata?.denied && ids.has(asSent(toolCallId)))), interrupts };
 }
 
-/** firstRunOf returns the run that has the input, and from which the keys of steps come. @param {import("../holding/hold.js").Hold} hold */
+/** firstRunOf returns the run that has the input, and from which the keys of steps come. @param {Hold} hold */
 export const firstRunOf = ({ firstRunId, runId }) => firstRunId ?? runId;
 
 /** isRetry reports whether an event begins a retry, and so withdraws the half answer of the failed run. @param {any} event */
@@ -55,7 +54,7 @@ export async function readThread(nodes, threadId, init) {
   const read = (/** @type {string} */ query) => copiesOf(nodes).of(threadId).read(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
   const thread = await read("limit=1");
   for (let page = thread; ; page = await read(`limit=100&before=${encodeURIComponent(page.nextCursor)}`)) {
-    const run = page.runs.find((/** @type {import("../../index.js").RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread") ?? thread.activeRun;
+    const run = page.runs.find((/** @type {RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread") ?? thread.activeRun;
     if (run || !page.nextCursor) return { ...thread, runs: run ? [run] : [], hasNewerRuns: thread.runs[0]?.runId !== run?.runId };
   }
 }
@@ -78,8 +77,8 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
 /**
  * readQuestion returns the history up to the question of a run, for its host.
  * @param {Nodes} nodes
- * @param {import("../holding/hold.js").Hold} hold
- * @param {Record<string, any>} [input] of a run whose RUN_STARTED is not in the log yet
+ * @param {Hold} hold
+ * @param {Json} [input] of a run whose RUN_STARTED is not in the log yet
  * @returns {Promise<History>}
  */
 export async function readQuestion(nodes, hold, input = {}) {
@@ -126,8 +125,8 @@ async function withCutOff(nodes, { interrupts, runIds }, init) {
 /**
  * readInput returns what a run was created with.
  * @param {Nodes} nodes
- * @param {import("../holding/hold.js").Hold} hold
- * @returns {Promise<Record<string, any> | undefined>}
+ * @param {Hold} hold
+ * @returns {Promise<Json | undefined>}
  */
 export async function readInput(nodes, hold) {
   const { events } = await nodes.json(runPath(firstRunOf(hold), "/events?limit=1&minOffset=1"), { signal: hold.signal, patienceMs: Infinity });
@@ -137,7 +136,7 @@ export async function readInput(nodes, hold) {
 /**
  * readMessages returns the messages up to the question of a run.
  * @param {Nodes} nodes
- * @param {import("../holding/hold.js").Hold} hold
+ * @param {Hold} hold
  * @returns {Promise<History["messages"]>}
  */
 export async function readMessages(nodes, hold) {
@@ -149,11 +148,11 @@ export async function readMessages(nodes, hold) {
 /**
  * readExport returns the messages up to the question of a run, in the form of a provider.
  * @param {Nodes} nodes
- * @param {import("../holding/hold.js").Hold} hold
+ * @param {Hold} hold
  * @param {"openai" | "anthropic"} format
  * @param {number} maxChars
  * @param {Position} [end] in place of the question
- * @returns {Promise<{ messages: Array<Record<string, any>>, system?: string }>}
+ * @returns {Promise<{ messages: Json[], system?: string }>}
  */
 export async function readExport(nodes, hold, format, maxChars, end = { runId: firstRunOf(hold), at: 1 }) {
   const query = `head=${encodeURIComponent(end.runId)}&at=${end.at}&format=${format}&maxChars=${maxChars}&consistency=linearizable`;

@@ -1,15 +1,14 @@
 // Lists that follow their cursors, and the changes of runs.
 import { pause } from "../platform/pause.js";
 import { filterQuery } from "./filter.js";
-
-/** @typedef {import("../client/client.js").Client} Client */
+/** @import { Client, Nodes } from "../types.js" */
 
 /** How long one request waits for a change. Proxies often end a request after 30 s. */
 const waitMs = 5000;
 
 /**
  * rowsOf yields the rows of all pages. It reads a page when the caller needs it.
- * @param {import("./nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {string} kind
  * @param {URLSearchParams} query
  * @param {AbortSignal} [signal]

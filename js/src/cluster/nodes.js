@@ -8,6 +8,7 @@ import { ForeignAnswer, jsonOf, problemOf } from "./foreign.js";
 import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./node-http.js";
 import { followed, keepsRequests } from "./redirects.js";
 import { settle } from "./rejections.js";
+/** @import { Answer } from "./node-http.js" */
 
 /**
  * @typedef {Object} Init
@@ -53,20 +54,16 @@ const quickRoutes = /^\/v1\/(access|append|runs|threads)\b/;
  * cluster several times, so callers send only what has the same effect when it is repeated.
  */
 export class Nodes {
-  /** @type {string[]} */
   #urls;
   #at = 0;
   /** @type {typeof globalThis.fetch} */
   #fetch;
   /** What is used in place of `fetch`, for each address. @type {NodeHttp[] | undefined} */
   #direct;
-  /** @type {import("../../index.js").Options["headers"]} */
   #headers;
-  /** @type {import("../../index.js").Options["access"]} */
   #access;
   /** @type {Promise<string> | undefined} */
   #credential;
-  /** @type {((error: RunlogError) => void) | undefined} */
   #onRetry;
   /** The attempts in progress. @type {Set<Attempt>} */
   #attempts = new Set();
@@ -120,7 +117,7 @@ export class Nodes {
    * @template T
    * @param {string} path
    * @param {Init} init
-   * @param {(response: import("./node-http.js").Answer, attempt: Attempt) => T | Promise<T>} use
+   * @param {(response: Answer, attempt: Attempt) => T | Promise<T>} use
    * @returns {Promise<T>}
    */
   async send(path, { body, patienceMs = 60_000, attemptMs, heldMs = 0, repeat = isTransient, extraMs, lookUp, isUnknown = false, once, polls, signal, headers, method, upload, web }, use) {
@@ -236,7 +233,7 @@ export class Nodes {
    * @param {import("./node-http.js").Request} request
    * @param {Attempt} attempt
    * @param {boolean | undefined} web
-   * @returns {Promise<import("./node-http.js").Answer>}
+   * @returns {Promise<Answer>}
    */
   async #exchange(at, path, request, attempt, web) {
     attempt.throwIfAborted();
@@ -244,7 +241,7 @@ export class Nodes {
     if (path.includes("%2F")) keepSlashes(headers, base, path);
     /** @param {string} url @param {"manual" | "follow"} redirect */
     const fetch = (url, redirect) => this.#fetch(url, { ...(method && { method }), headers, body, redirect, signal: attempt.signal, cache: "no-store" });
-    /** @type {import("./node-http.js").Answer & { type?: string }} */
+    /** @type {Answer & { type?: string }} */
     const answer = await (this.#direct && this.canUpload && !web ? this.#direct[at].send(path, request, attempt) : fetch(base + path, "manual"));
     if (answer.ok) return answer;
     if (answer.type !== "opaqueredirect") return followed(answer, base + path, request, fetch);

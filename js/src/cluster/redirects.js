@@ -1,14 +1,15 @@
 // Follows only the redirects that leave a request as it is. `fetch` would repeat a POST as a GET, or without its credential.
+/** @import { Answer } from "./node-http.js" */
 
 const maxRedirects = 5;
 
 /**
  * followed returns the answer at the end of some redirects, or the first redirect that would change the request.
- * @param {import("./node-http.js").Answer} answer the first one
+ * @param {Answer} answer the first one
  * @param {string} url
  * @param {import("./node-http.js").Request} request
  * @param {(url: string, redirect: "manual" | "follow") => Promise<Response>} send sends the request again
- * @returns {Promise<import("./node-http.js").Answer>}
+ * @returns {Promise<Answer>}
  */
 export async function followed(answer, url, { method = "GET", headers, upload }, send) {
   const statuses = method === "GET" ? [301, 302, 303, 307, 308] : upload ? [] : [307, 308];

@@ -1,5 +1,6 @@
 // A proxy that rejects a write knows nothing about the earlier attempts of that write. Only a node can say whether one was carried out.
 import { RunlogError, hasCode } from "../error.js";
+/** @import { Child } from "../steps/calls.js" */
 
 /**
  * @template T
@@ -53,9 +54,9 @@ export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnkn
 
 /**
  * lookUpCalls sends calls with an input that a node rejects. So it creates no child, and answers with those that exist.
- * @param {(init: { json: unknown }) => Promise<{ calls: import("../steps/calls.js").Child[] }>} post sends a request to the calls of the run
+ * @param {(init: { json: unknown }) => Promise<{ calls: Child[] }>} post sends a request to the calls of the run
  * @param {string[]} keys
- * @returns {LookUp<{ calls: import("../steps/calls.js").Child[] }>}
+ * @returns {LookUp<{ calls: Child[] }>}
  */
 export const lookUpCalls = (post, keys) => async ({ code, message }, isUnknown) => {
   const doubt = new CallInDoubt(code, `${message}, but an earlier attempt may still create the child`);

@@ -3,13 +3,14 @@ import { pause } from "../platform/pause.js";
 import { checkEvents } from "./foreign.js";
 import { lineGroups } from "./lines.js";
 import { runPath, threadPath } from "./nodes.js";
+/** @import { Nodes } from "../types.js" */
 
 /** Nodes send something every 15 s. A connection that is silent for longer than this is dead. */
 const silentMs = 20_000;
 
 /**
  * tail yields each event after an offset once and in order, through any node. It ends with the run.
- * @param {import("./nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {string} runId
  * @param {{ after?: number, live?: boolean, signal?: AbortSignal, query?: string }} options `query` has further parameters
  * @returns {AsyncGenerator<{ offset: number, event: any }, void, void>}
@@ -28,7 +29,7 @@ export async function* tail(nodes, runId, { after, live = true, signal, query = 
 
 /**
  * follow yields the events of a thread after a cursor, one run after the other. It does not end by itself.
- * @param {import("./nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {string} threadId
  * @param {{ after?: string, signal?: AbortSignal, query?: string }} options
  * @returns {AsyncGenerator<{ cursor: string, event: any }, void, void>}
@@ -44,7 +45,7 @@ export async function* follow(nodes, threadId, { after: cursor = "c0.0", signal,
 /**
  * connections yields the events of one connection after the other. It ends if a node has no more events, or with the first
  * connection if that is not live.
- * @param {import("./nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {() => string} path says where the next connection begins
  * @param {boolean} live
  * @param {AbortSignal | undefined} signal
@@ -72,7 +73,7 @@ async function* connections(nodes, path, live, signal) {
 
 /**
  * open resolves with a stream, or with nothing if the run has ended and there are no more events.
- * @param {import("./nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {string} path
  * @param {AbortSignal | undefined} signal
  */

@@ -1,5 +1,6 @@
 import { grantsOf } from "./access.js";
 import { isTaken } from "./history.js";
+/** @import { Grant, Nodes } from "../types.js" */
 
 /** The members that name a run, a thread or a schedule, and the members of a thread that have such members themselves. */
 const ids = ["runId", "threadId", "parentRunId", "byRunId", "callerRunId", "takenBy", "retryOf", "firstRunId", "scheduleId", "lastRunId"];
@@ -33,7 +34,7 @@ export class Tenant {
   #nodes;
 
   /**
-   * @param {import("./nodes.js").Nodes} nodes
+   * @param {Nodes} nodes
    * @param {string} [name]
    */
   constructor(nodes, name = "") {
@@ -89,7 +90,7 @@ export class Tenant {
     return translate(translate(object, ids, (id) => this.inProgram(id)), nested, inner);
   }
 
-  /** @param {import("../../index.js").Grant} grant */
+  /** @param {Grant} grant */
   grant(grant) {
     return translate(grant, objects, (id) => this.inCluster(id));
   }

@@ -1,11 +1,12 @@
 // Tools write into the context object of their framework, and a new host skips finished tools. So their records keep the changes.
 import { RunlogError } from "../error.js";
 import { NotData, apply, changesBetween, snapshot } from "./snapshot.js";
+/** @import { Change } from "./snapshot.js" */
 
 /**
  * @typedef {import("./snapshot.js").Snapshot & { number: number }} Snapshot `number` counts the snapshots
  * @typedef {Object} Changed the member `context` of a step record
- * @property {import("./snapshot.js").Change[]} [changes] absent if they cannot be stored
+ * @property {Change[]} [changes] absent if they cannot be stored
  * @property {string[]} [beside] the steps that still ran. Some of the changes can be theirs
  * @property {number} [version] counts the steps that have changed the context, in the order of their ends
  * @typedef {{ context: Context, tool: string }} Watch says that a step is a tool with a context, or is inside one
@@ -95,7 +96,7 @@ export class Context {
  * @param {Snapshot} now
  */
 function storable(states, now) {
-  /** @type {Map<string, import("./snapshot.js").Change>} */
+  /** @type {Map<string, Change>} */
   const changes = new Map();
   try {
     for (const state of states) {

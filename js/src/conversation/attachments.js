@@ -2,9 +2,8 @@
 import { digest } from "../platform/digest.js";
 import { writerOf } from "./earlier-records.js";
 import { Verdicts, callOf, mostNames, refusals } from "./verdicts.js";
-
-/** @typedef {Record<string, any>} Json */
-/** @typedef {import("./earlier-records.js").EarlierRecords} EarlierRecords */
+/** @import { Json, Steps } from "../types.js" */
+/** @import { EarlierRecords } from "./earlier-records.js" */
 
 export const leftOut = { type: "text", text: "[left out: an attachment that could not be read]" };
 
@@ -65,7 +64,7 @@ export async function markOf(prompt, model, expected = new Set()) {
 
 /**
  * readRejected returns the attachments of earlier messages that a model has rejected.
- * @param {import("../steps/steps.js").Steps} steps
+ * @param {Steps} steps
  * @param {Json[]} messages up to the question of the run
  * @param {string} [model] without it, the calls of all models count
  */

@@ -4,8 +4,7 @@ import { hasCode } from "../error.js";
 import { Cache } from "../platform/cache.js";
 import { perObject } from "../platform/per-object.js";
 import { warnOnce } from "../warnings.js";
-
-/** @typedef {Record<string, any>} Json */
+/** @import { Hold, Json, Nodes } from "../types.js" */
 
 /** What a client has read. Each later turn needs it again. @type {(nodes: object) => Cache<string>} */
 const cacheOf = perObject(() => new Cache());
@@ -17,8 +16,8 @@ export class EarlierRecords {
   #hold;
 
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
-   * @param {import("../holding/hold.js").Hold} hold
+   * @param {Nodes} nodes
+   * @param {Hold} hold
    */
   constructor(nodes, hold) {
     this.#nodes = nodes;

@@ -1,7 +1,7 @@
 // Which attachments a provider has rejected. See _verdicts.py.
+/** @import { Json } from "../types.js" */
 
 /**
- * @typedef {Record<string, any>} Json
  * @typedef {ReturnType<typeof callOf> & { isOther?: boolean }} Call
  * @typedef {{ at: number, part: Json, name: string, failures: number, isReadable?: boolean, isAnswered?: boolean, isAccepted?: boolean, isLastTry?: boolean,
  *   rejection?: { reason: string, turn: number, isFinal: boolean, answers: number } }} File

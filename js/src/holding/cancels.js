@@ -1,6 +1,5 @@
 import { cancelled, isRepeated } from "./hold.js";
-
-/** @typedef {import("./hold.js").Hold} Hold */
+/** @import { Hold, Nodes } from "../types.js" */
 
 /** A run that ends within this time costs no request. */
 const delayMs = 50;
@@ -24,7 +23,7 @@ export class Cancels {
   #request;
 
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {Nodes} nodes
    * @param {string} holder
    */
   constructor(nodes, holder) {

@@ -3,6 +3,7 @@ import { claimsLevel } from "../cluster/level.js";
 import { hasCode } from "../error.js";
 import { pause } from "../platform/pause.js";
 import { Clock } from "./clock.js";
+/** @import { Creator, Json, Level, Nodes, ServeContext } from "../types.js" */
 
 /**
  * @typedef {Object} Claimed a run whose lease a claim has given to this process
@@ -18,15 +19,15 @@ import { Clock } from "./clock.js";
  * @property {unknown[]} [records] empty, if the host has nothing to read
  * @property {unknown[]} [earlier] the same
  * @property {string} [callerRunId]
- * @property {import("../../index.js").ServeContext["callerStatus"]} [callerStatus]
+ * @property {ServeContext["callerStatus"]} [callerStatus]
  * @property {string} [retryOf]
  * @property {string} [firstRunId]
- * @property {import("../../index.js").Creator} [createdBy]
+ * @property {Creator} [createdBy]
  * @property {object} [limit]
  * @property {number} [scheduledAt]
- * @property {Record<string, any>} [input] absent if the answer would have been too large or too slow
- * @property {Array<Record<string, any>>} [messages] the same, and if they are long
- * @property {Record<string, any>} [metadata] the same. An older node never sends it
+ * @property {Json} [input] absent if the answer would have been too large or too slow
+ * @property {Json[]} [messages] the same, and if they are long
+ * @property {Json} [metadata] the same. An older node never sends it
  * @property {string} [agent]
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted
  */
@@ -56,8 +57,8 @@ export class Claims {
   hurry;
 
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
-   * @param {import("../cluster/level.js").Level} level
+   * @param {Nodes} nodes
+   * @param {Level} level
    * @param {Wanted} wanted
    */
   constructor(nodes, level, wanted) {

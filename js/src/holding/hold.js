@@ -6,6 +6,7 @@ import { sharedController } from "../platform/signals.js";
 import { Alignment } from "../sources/alignment.js";
 import { Clock } from "./clock.js";
 import { batches } from "./written.js";
+/** @import { Nodes, RunInfo } from "../types.js" */
 
 /**
  * @typedef {Object} Claim what a host knows about a run that a claim has given
@@ -46,10 +47,10 @@ export class Hold {
   #farewell;
 
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {Nodes} nodes
    * @param {import("../cluster/appends.js").Appends} appends
    * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number, takeoverMs: number, askedAt: number, claim?: Claim }
-   *   & Pick<import("../../index.js").RunInfo, "retryOf" | "firstRunId" | "createdBy" | "scheduledAt" | "agent" | "metadata">} run
+   *   & Pick<RunInfo, "retryOf" | "firstRunId" | "createdBy" | "scheduledAt" | "agent" | "metadata">} run
    * `askedAt`: when the request for the lease was sent, as `performance.now` gives it
    */
   constructor(nodes, appends, run) {

@@ -4,6 +4,7 @@ import { pause, settlesWithin } from "../platform/pause.js";
 import { Clock } from "./clock.js";
 import { Hold } from "./hold.js";
 import { Upkeep, isBoundToRequests } from "./upkeep.js";
+/** @import { Nodes, RecordOptions } from "../types.js" */
 
 /**
  * All runs that this process has. A process may contain several clients, and even several copies of this package, as
@@ -13,7 +14,7 @@ import { Upkeep, isBoundToRequests } from "./upkeep.js";
 const held = (/** @type {any} */ (globalThis)[Symbol.for("@runlog/client/1/held")] ??= new Set());
 
 /**
- * @typedef {import("../../index.js").RecordOptions & { retries?: boolean }} Wanted `retries`: the caller can continue a failed run
+ * @typedef {RecordOptions & { retries?: boolean }} Wanted `retries`: the caller can continue a failed run
  * @typedef {"idle" | "claimed" | "written"} Use
  */
 
@@ -36,7 +37,7 @@ export class Leases {
   #upkeeps = new WeakMap();
 
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {Nodes} nodes
    * @param {{ holder?: string, leaseMs: number, takeoverMs: number }} defaults
    */
   constructor(nodes, defaults) {

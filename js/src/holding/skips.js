@@ -1,6 +1,5 @@
 import { pause } from "../platform/pause.js";
-
-/** @typedef {import("./hold.js").Hold} Hold */
+/** @import { Hold, Nodes } from "../types.js" */
 
 const waitMs = 20_000;
 
@@ -16,7 +15,7 @@ export class Skips {
   /** @type {AbortController | undefined} */
   #following;
 
-  /** @param {import("../cluster/nodes.js").Nodes} nodes */
+  /** @param {Nodes} nodes */
   constructor(nodes) {
     this.#nodes = nodes;
   }

@@ -3,8 +3,7 @@ import { RunlogError } from "../error.js";
 import { Cancels } from "./cancels.js";
 import { cancelled } from "./hold.js";
 import { Skips } from "./skips.js";
-
-/** @typedef {import("./hold.js").Hold} Hold */
+/** @import { Hold, Nodes } from "../types.js" */
 
 /** Whether timers and requests end with the incoming request that has made them. Runs of different requests then can share none. */
 export const isBoundToRequests = () => globalThis.navigator?.userAgent === "Cloudflare-Workers";
@@ -20,7 +19,7 @@ export class Upkeep {
   #due = 0; // when the timer fires
 
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {Nodes} nodes
    * @param {{ holder: string, holds(): Hold[], drop(hold: Hold): void }} keeper `holds` returns the runs that are kept up here
    */
   constructor(nodes, keeper) {

@@ -12,12 +12,9 @@ import { checkCount, wrong } from "../options/checks.js";
 import { pause } from "../platform/pause.js";
 import { abortWith, sharedController } from "../platform/signals.js";
 import { textOf } from "../steps/errors.js";
+/** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps } from "../types.js" */
 
-/**
- * @typedef {import("../client/client.js").Client} Client
- * @typedef {import("../../index.js").RunInfo} RunInfo
- * @typedef {import("../../index.js").Checked["diverged"][number]} Diverged
- */
+/** @typedef {Checked["diverged"][number]} Diverged */
 
 /** So many runs are read and replayed at the same time. */
 const lanes = 16;
@@ -32,8 +29,8 @@ const patienceMs = 30_000;
  * check calls an agent for the open runs. index.d.ts describes it.
  * @param {Client} log
  * @param {(context: any) => unknown} agent
- * @param {import("../../index.js").CheckOptions} options
- * @returns {Promise<import("../../index.js").Checked>}
+ * @param {CheckOptions} options
+ * @returns {Promise<Checked>}
  */
 export async function check(log, agent, options) {
   if (typeof agent !== "function") throw wrong("the first argument of check", "a function", agent);
@@ -64,7 +61,7 @@ export async function check(log, agent, options) {
  * openRuns yields the selected runs, the oldest first, with the ids of the cluster. A list can only select by the id of the run,
  * and `serve` selects by that of the thread.
  * @param {Client} log
- * @param {import("../../index.js").CheckOptions & { max: number }} options
+ * @param {CheckOptions & { max: number }} options
  * @returns {AsyncGenerator<RunInfo>}
  */
 async function* openRuns(log, { agent, prefix, max, signal }) {
@@ -92,7 +89,7 @@ async function replay(log, agent, run, signal, onCall) {
   const { _nodes: nodes, _tenant: tenant } = log;
   const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal }) : run;
   const hold = new Reading(nodes, { ...run, createdBy });
-  /** Set when the agent is called. @type {import("../steps/steps.js").Steps | undefined} */
+  /** Set when the agent is called. @type {Steps | undefined} */
   let called;
   /** @type {ReturnType<typeof setInterval> | undefined} */
   let timer;
@@ -127,7 +124,7 @@ function messageOf(step, error) {
 /** Reading stands for the hold of a run's next host. It has no lease, and drops what it should write. */
 class Reading extends Hold {
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
+   * @param {Nodes} nodes
    * @param {RunInfo} run
    */
   constructor(nodes, run) {

@@ -12,21 +12,18 @@ import { afterEarlierHosts } from "../sources/continuation.js";
 import { isResult, isSource, iterate, oneRun } from "../sources/source.js";
 import { warnOnce } from "../warnings.js";
 import { Queue } from "./queue.js";
+/** @import { Hold, Nodes, Outcome, Steps, Tenant } from "../types.js" */
 
-/**
- * @typedef {import("../holding/hold.js").Hold} Hold
- * @typedef {import("../../index.js").Outcome} Outcome
- * @typedef {{ tenant: import("../cluster/tenant.js").Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue", result?: boolean, maxCutOffs?: number }} Options
- */
+/** @typedef {{ tenant: Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue", result?: boolean, maxCutOffs?: number }} Options */
 
 /** How many events wait for the append in progress, which has at most as many. */
 const ahead = 1000;
 
 /**
  * recordRun calls an agent and writes its run, until one of them ends. It does not reject.
- * @param {import("../cluster/nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {Hold} hold
- * @param {import("../steps/steps.js").Steps} steps
+ * @param {Steps} steps
  * @param {() => any} agent returns a source of events, or uses steps
  * @param {Options} options
  * @returns {Promise<Outcome>}
@@ -53,7 +50,7 @@ export async function recordRun(nodes, hold, steps, agent, options) {
 /**
  * endSteps ends the run of an agent that uses steps, after the last of them.
  * @param {Hold} hold
- * @param {import("../steps/steps.js").Steps} steps
+ * @param {Steps} steps
  * @param {Promise<unknown>} called
  * @param {boolean | undefined} showsResult whether RUN_FINISHED gets what the agent returns
  * @returns {Promise<Outcome>}
@@ -77,7 +74,7 @@ async function endSteps(hold, steps, called, showsResult) {
 
 /**
  * recordSource writes what a source sends into a run.
- * @param {import("../cluster/nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {() => any} source
  * @param {Options} options
@@ -188,7 +185,7 @@ function failAtStart(hold, error) {
 
 /**
  * leave stops the work on a run that did not end as its source did.
- * @param {import("../cluster/nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {unknown} error
  * @returns {Promise<Outcome>}
@@ -232,7 +229,7 @@ async function abandon(hold, error) {
 
 /**
  * tailOf returns where a released run stands. The answer to the last append may have got lost.
- * @param {import("../cluster/nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {Hold} hold
  * @returns {Promise<number>}
  */
@@ -241,12 +238,12 @@ async function tailOf(nodes, hold) {
   return run?.epoch === hold.epoch ? run.tail : hold.tail;
 }
 
-/** lastLook returns a run after the end of the work, if the cluster gives it. @param {import("../cluster/nodes.js").Nodes} nodes @param {Hold} hold */
+/** lastLook returns a run after the end of the work, if the cluster gives it. @param {Nodes} nodes @param {Hold} hold */
 const lastLook = (nodes, hold) => readRun(nodes, hold.runId, hold.lastRequest).catch((error) => (error instanceof RunlogError ? undefined : Promise.reject(error)));
 
 /**
  * ended waits for the end that the cluster writes.
- * @param {import("../cluster/nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {Hold} hold
  * @returns {Promise<{ status?: string, tail: number, error?: { code?: string, message: string } }>}
  */

@@ -6,12 +6,12 @@ import { drop } from "../holding/leases.js";
 import { Seats } from "../holding/seats.js";
 import { pause, turn } from "../platform/pause.js";
 import { onAbort, shared } from "../platform/signals.js";
+/** @import { Claimed, Claims } from "../holding/claims.js" */
+/** @import { Client, Hold, ServeContext, ServeOptions } from "../types.js" */
 
 /**
- * @typedef {import("../holding/claims.js").Claimed} Claimed
- * @typedef {import("../holding/hold.js").Hold} Hold
- * @typedef {(context: import("../../index.js").ServeContext) => any} Agent
- * @typedef {import("../../index.js").ServeOptions & { concurrency: number, idleMs: number }} Options
+ * @typedef {(context: ServeContext) => any} Agent
+ * @typedef {ServeOptions & { concurrency: number, idleMs: number }} Options
  */
 
 /** How long a claim waits for a run. It is short, so that a host soon leaves a node that hangs. */
@@ -38,8 +38,8 @@ export class Serving {
   #lastWork = performance.now();
 
   /**
-   * @param {import("../client/client.js").Client} log
-   * @param {import("../holding/claims.js").Claims} claims
+   * @param {Client} log
+   * @param {Claims} claims
    * @param {Agent} agent
    * @param {Options} options
    */

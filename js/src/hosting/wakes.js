@@ -1,6 +1,7 @@
 import { jobsLevel } from "../cluster/level.js";
 import { RunlogError } from "../error.js";
 import { fromBase64 } from "../values.js";
+/** @import { Level, Nodes } from "../types.js" */
 
 /** A signature is valid for this time. The clocks of a node and a host may differ by as much. */
 const toleranceMs = 300_000;
@@ -49,8 +50,8 @@ export class Wakes {
   #taken = new Map();
 
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
-   * @param {import("../cluster/level.js").Level} level
+   * @param {Nodes} nodes
+   * @param {Level} level
    */
   constructor(nodes, level) {
     this.#nodes = nodes;

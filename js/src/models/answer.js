@@ -5,10 +5,9 @@ import { isObject } from "../json.js";
 import { throwErrorIn } from "./failure.js";
 import { objectsIn, sum } from "./format.js";
 import { framesOf } from "./sse.js";
+/** @import { Attempt, Json, ModelRequest } from "../types.js" */
 
 /**
- * @typedef {import("./format.js").Json} Json
- * @typedef {import("./request.js").ModelRequest} ModelRequest
  * @typedef {Object} Answer
  * @property {string} format
  * @property {Record<string, string>} headers
@@ -37,7 +36,7 @@ export const isEventStream = ({ streams }, { headers }) => (streams ? !/\bjson\b
  * readAnswer reads a response with the status 200. It throws unless that is a whole answer.
  * @param {ModelRequest} request
  * @param {Response} response
- * @param {Pick<import("../steps/attempt.js").Attempt["step"], "key" | "usage">} step
+ * @param {Pick<Attempt["step"], "key" | "usage">} step
  * @param {Pick<import("./speaker.js").Speaker, "say" | "call" | "hasSpoken">} [speaker]
  * @param {Set<string>} [taken] the ids that its calls must not have. It adds theirs
  * @param {() => Promise<Array<{ id: string }>>} [earlierCalls] those that can still get a result, also if the prompt lacks them

@@ -2,16 +2,12 @@
 import { parsed } from "../json.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
 import { namedEvent } from "./sse.js";
-
-/**
- * @typedef {import("./format.js").Json} Json
- * @typedef {import("./format.js").Piece} Piece
- */
+/** @import { Format, Json, Piece } from "../types.js" */
 
 /** The deltas that continue a text, with the member that has it. */
 const texts = new Map([["text_delta", "text"], ["thinking_delta", "thinking"], ["input_json_delta", "partial_json"]]);
 
-/** @type {import("./format.js").Format} */
+/** @type {Format} */
 export const anthropic = {
   name: "anthropic",
   provider: "anthropic",

@@ -5,8 +5,9 @@ import { currentMarks, fixedTo, isBound, scopeAt } from "../runtime/current.js";
 import { workingAgents } from "../runtime/working-agents.js";
 import { markMember } from "../steps/scope.js";
 import { warnOnce } from "../warnings.js";
+/** @import { Scope, Steps } from "../types.js" */
 
-/** @typedef {{ steps: import("../steps/steps.js").Steps, scope: import("../steps/scope.js").Scope }} Caller */
+/** @typedef {{ steps: Steps, scope: Scope }} Caller */
 
 const advice = "Name the run with fetchFor(run) and bindToRun(tool, run)";
 

@@ -2,11 +2,7 @@
 import { isObject } from "../json.js";
 import { emptyObject, objectsIn, overlay, textIn } from "./format.js";
 import { dataEvent, done } from "./sse.js";
-
-/**
- * @typedef {import("./format.js").Json} Json
- * @typedef {import("./format.js").Piece} Piece
- */
+/** @import { Format, Json, Piece } from "../types.js" */
 
 /** The members of a delta that come in pieces, and those that some servers repeat in each chunk. */
 const texts = new Set(["content", "refusal", "reasoning", "reasoning_content", "reasoning_text", "arguments", "input", "data", "transcript", "text", "summary", "thinking"]);
@@ -14,7 +10,7 @@ const labels = new Set(["role", "id", "type", "name", "format", "channel"]);
 /** The types of the items of a list that continue the item before them. */
 const continued = new Set(["reasoning.text", "reasoning.summary", "text", "thinking"]);
 
-/** @type {import("./format.js").Format} */
+/** @type {Format} */
 export const chat = {
   name: "chat",
   provider: "openai",

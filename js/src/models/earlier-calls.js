@@ -9,10 +9,9 @@ import { workingAgents } from "../runtime/working-agents.js";
 import { StepFailed } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
 import { objectsIn, textIn } from "./format.js";
+/** @import { Json, Position, Scope, Steps } from "../types.js" */
 
 /**
- * @typedef {import("./format.js").Json} Json
- * @typedef {import("../steps/steps.js").Steps} Steps
  * @typedef {Object} EarlierCall
  * @property {string} id in the conversation
  * @property {string} name
@@ -102,8 +101,8 @@ function stateOf(status, answer) {
  * settleCalls gives the denied calls their results. If the run can have given any result to an earlier call, it returns up to where
  * the log has them. That is a step, because a new host would also find the results that have come later.
  * @param {Steps} steps
- * @param {import("../steps/scope.js").Scope} scope
- * @returns {Promise<import("../cluster/history.js").Position | undefined>}
+ * @param {Scope} scope
+ * @returns {Promise<Position | undefined>}
  */
 export async function settleCalls(steps, scope) {
   const calls = await earlierCallsOf(steps);

@@ -5,9 +5,9 @@ import { endedText } from "./binding.js";
 import { objectsIn } from "./format.js";
 import { gemini } from "./gemini.js";
 import { dataEvent, namedEvent } from "./sse.js";
+/** @import { Format, Json, Scope } from "../types.js" */
 
 /**
- * @typedef {import("./format.js").Json} Json
  * @typedef {Object} Failure what a record keeps of a ModelError
  * @property {string} message the body of the answer
  * @property {number} [status]
@@ -118,13 +118,13 @@ export const mistake = (text) => refusalFor({ status: 400, message: JSON.stringi
 /**
  * tooLate returns the answer to a job of a queue whose run or step has ended. After an exception, the library would try again for
  * minutes, and other runs would wait for its place.
- * @param {import("../steps/scope.js").Scope} scope
+ * @param {Scope} scope
  */
 export const tooLate = (scope) => scope.refusals.refuse(undefined, true).catch(() => mistake(endedText));
 
 /**
  * failRun ends the agent with an error, and returns that. A library would catch an exception.
- * @param {import("../steps/scope.js").Scope} scope
+ * @param {Scope} scope
  * @param {string} code
  * @param {string} message
  */
@@ -139,7 +139,7 @@ export function failRun(scope, code, message) {
 /**
  * errorEventFor returns the event that ends a stream after a failure. Each SDK throws when it reads it.
  * @param {Failure} failure
- * @param {import("./format.js").Format} format
+ * @param {Format} format
  */
 export function errorEventFor({ message, status = 502 }, format) {
   const found = [parsed(message)].flat()[0]?.error;

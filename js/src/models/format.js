@@ -1,10 +1,10 @@
 // What the package needs to know about the wire format of a provider, and functions for JSON whose form is not certain.
 import { isObject } from "../json.js";
+/** @import { Json, Kind } from "../types.js" */
 
 /**
- * @typedef {Record<string, any>} Json
  * @typedef {Object} Piece something that the model says
- * @property {import("../events.js").Kind} kind
+ * @property {Kind} kind
  * @property {unknown} [text]
  * @property {string | number} [block] a piece of another block begins another message
  * @property {string} [signature] of Anthropic's thinking

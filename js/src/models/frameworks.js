@@ -1,7 +1,6 @@
 // The forms in which frameworks take a history. Each follows from the form of an API.
 import { objectsIn } from "./format.js";
-
-/** @typedef {import("./format.js").Json} Json */
+/** @import { Json } from "../types.js" */
 
 /** @type {Record<string, { api: string, convert: (history: Json) => any }>} */
 export const frameworks = {

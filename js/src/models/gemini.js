@@ -2,16 +2,12 @@
 import { canonical } from "../json.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
 import { dataEvent } from "./sse.js";
-
-/**
- * @typedef {import("./format.js").Json} Json
- * @typedef {import("./format.js").Piece} Piece
- */
+/** @import { Format, Json, Piece } from "../types.js" */
 
 /** The members of a candidate whose lists each chunk continues. */
 const continued = ["citationMetadata", "logprobsResult"];
 
-/** @type {import("./format.js").Format} */
+/** @type {Format} */
 export const gemini = {
   name: "gemini",
   provider: "google",
@@ -32,7 +28,7 @@ export const gemini = {
   }),
 };
 
-/** @type {import("./format.js").Format["inputsOf"]} */
+/** @type {Format["inputsOf"]} */
 function inputsOf(request) {
   const contents = objectsIn([request.contents].flat());
   const resultsIn = (/** @type {Json} */ { parts }) => objectsIn(parts).flatMap((part) => part.functionResponse ?? part.function_response ?? []);

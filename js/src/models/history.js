@@ -9,8 +9,7 @@ import { frameworks } from "./frameworks.js";
 import { withOriginals } from "./originals.js";
 import { promptForms } from "./prompt-forms.js";
 import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
-
-/** @typedef {import("./format.js").Json} Json */
+/** @import { Json } from "../types.js" */
 
 /** The limits of the cluster's export. */
 const minChars = 1000, mostChars = 10_000_000;

@@ -15,11 +15,10 @@ import { withoutKeys } from "./request.js";
 import { Speaker } from "./speaker.js";
 import { continueThread, expectStale, setupIn, signedIn } from "./thinking.js";
 import { closeCalls, expectCalls, isInTool } from "./tools.js";
+/** @import { Attempt, Cause, ModelRequest } from "../types.js" */
+/** @import { Answer } from "./answer.js" */
 
-/**
- * @typedef {import("./answer.js").Answer} Answer
- * @typedef {{ attempts: number, delayMs: number, timeoutMs?: number, silent: boolean, storeInstructions?: boolean }} Settings
- */
+/** @typedef {{ attempts: number, delayMs: number, timeoutMs?: number, silent: boolean, storeInstructions?: boolean }} Settings */
 
 /** A new host waits this much longer than the earlier one for the library to abort a request. */
 const abortGraceMs = 1000;
@@ -55,7 +54,7 @@ export class ModelCall {
 
   /**
    * @param {import("./binding.js").Caller} caller
-   * @param {import("./request.js").ModelRequest} request
+   * @param {ModelRequest} request
    * @param {(signal: AbortSignal) => Promise<Response>} send
    * @param {Settings} settings
    */
@@ -97,7 +96,7 @@ export class ModelCall {
     });
   }
 
-  /** @param {import("../steps/attempt.js").Attempt} attempt @param {object[]} results that tools owe */
+  /** @param {Attempt} attempt @param {object[]} results that tools owe */
   async #ask(attempt, results) {
     const request = this.#request, { timeoutMs } = this.#settings, stop = new AbortController();
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => abortWith(signal, stop));
@@ -154,7 +153,7 @@ export class ModelCall {
       if (this.#isJob && !this.#stream && (this.#scope.isStopped || this.#scope.ended)) return this.#respond(await tooLate(this.#scope));
       throw error;
     }
-    const cause = /** @type {import("../../index.js").Cause} */ (error.cause);
+    const cause = /** @type {Cause} */ (error.cause);
     const failure = cause.name === "ModelError" ? cause : Object.assign(unanswered(error.message, 500), this.#request.streams && { code: brokeOffCode });
     if (failure.code === abortedCode) return this.#abortAsBefore(failure.status === 200);
     if (failure.code === brokeOffCode) return this.#write([errorEventFor(failure, this.#request.format)], requestIdHeaders(failure));

@@ -5,9 +5,9 @@ import { pause } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
 import { warnOnce } from "../warnings.js";
 import { failRun } from "./failure.js";
+/** @import { ModelRequest, Scope } from "../types.js" */
 
 /**
- * @typedef {import("../steps/scope.js").Scope} Scope
  * @typedef {string[]} Digests of a request, from coarse to exact
  * @typedef {{ name: string, digests: Digests, number: number, began: number, ended: number }} Recorded a call of an earlier host, with the places of its records
  */
@@ -35,7 +35,7 @@ const time = /\d{4}-\d\d-\d\d[T ](?=\d\d:)|\d\d?(?::\d\d){1,2}(?:\.\d+)?|(?<![\d
 /** @param {unknown[]} parts */
 const short = async (...parts) => (await digest(JSON.stringify(parts))).slice(0, 8);
 
-/** @param {import("./request.js").ModelRequest} request @returns {Promise<Digests>} */
+/** @param {ModelRequest} request @returns {Promise<Digests>} */
 export function digestsOf({ format, url, body, text, streams }) {
   const inputs = format.inputsOf(body), asked = inputs.findLastIndex((input) => "asks" in input);
   const whole = short(url.host, text), timeless = text.replace(time, "");

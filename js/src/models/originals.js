@@ -3,11 +3,12 @@
 // A speech is all that the assistant says until a user or a tool answers.
 import { bodyOf } from "./answer.js";
 import { objectsIn, textIn } from "./format.js";
+/** @import { EarlierRecords } from "../conversation/earlier-records.js" */
+/** @import { Json } from "../types.js" */
+/** @import { Answer } from "./answer.js" */
+/** @import { PromptForm } from "./prompt-forms.js" */
 
 /**
- * @typedef {import("./format.js").Json} Json
- * @typedef {import("./answer.js").Answer} Answer
- * @typedef {import("./prompt-forms.js").PromptForm} PromptForm
  * @typedef {Object} Speech
  * @property {Json[]} said the assistant's items in the export
  * @property {Json[]} after the items up to the next speech
@@ -19,7 +20,7 @@ const parallelReads = 8;
 /**
  * withOriginals returns the items of an export with the stored answers of one model. It changes the results of their calls.
  * @param {Json[]} exported
- * @param {{ form: PromptForm, model: string, conversation: Json[], earlier: import("../conversation/earlier-records.js").EarlierRecords }} sources
+ * @param {{ form: PromptForm, model: string, conversation: Json[], earlier: EarlierRecords }} sources
  */
 export async function withOriginals(exported, { form, model, conversation, earlier }) {
   const speeches = speechesIn(form, exported, conversation), names = [model, form.nameInPath?.(model)], usedIds = new Set();
@@ -99,7 +100,7 @@ const writersOf = (id) => [...id.matchAll(/(?=-\d+-\d+)/g)].map(({ index }) => i
 
 /**
  * readAnswers returns the stored answers of the runs that have written some messages.
- * @param {import("../conversation/earlier-records.js").EarlierRecords} earlier
+ * @param {EarlierRecords} earlier
  * @param {Json[]} messages
  * @returns {Promise<Answer[]>}
  */

@@ -2,6 +2,7 @@
 import { resultEvent } from "../events.js";
 import { canonical } from "../json.js";
 import { perObject } from "../platform/per-object.js";
+/** @import { Call } from "./tools.js" */
 
 /** The calls of one run. */
 class Pairing {
@@ -9,10 +10,10 @@ class Pairing {
   unanswered = new Set();
   /** The names of the tools that have run without knowing their calls. @type {Set<string>} */
   unsureTools = new Set();
-  /** By what a request names them. If two share that, neither gets a result. @type {Map<string | undefined, import("./tools.js").Call | undefined>} */
+  /** By what a request names them. If two share that, neither gets a result. @type {Map<string | undefined, Call | undefined>} */
   #calls = new Map();
 
-  /** @param {import("./tools.js").Call} call */
+  /** @param {Call} call */
   add(call) {
     const key = call.sentId || canonical([call.name, call.args]);
     const isShared = this.#calls.has(key) && canonical(this.#calls.get(key)) !== canonical(call);

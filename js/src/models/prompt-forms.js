@@ -5,11 +5,11 @@ import { chat } from "./chat.js";
 import { objectsIn } from "./format.js";
 import { gemini } from "./gemini.js";
 import { responses } from "./responses.js";
+/** @import { Format, Json } from "../types.js" */
 
 /**
- * @typedef {import("./format.js").Json} Json
  * @typedef {Object} PromptForm A prompt is a list of items. A piece is an item, or a block or part of one.
- * @property {import("./format.js").Format} format
+ * @property {Format} format
  * @property {string} list the member of a request that has the items
  * @property {(body: Json) => Json[]} piecesOf an answer
  * @property {(text: string) => Json} pieceFor

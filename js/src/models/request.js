@@ -10,7 +10,7 @@ import { responses } from "./responses.js";
  * @typedef {Object} ModelRequest
  * @property {import("./format.js").Format} format
  * @property {URL} url
- * @property {import("./format.js").Json} body
+ * @property {Record<string, any>} body
  * @property {string} [model]
  * @property {string} text of the body
  * @property {boolean} streams whether it asks for server-sent events

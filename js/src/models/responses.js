@@ -1,11 +1,7 @@
 // OpenAI's Responses API. The last event of a stream has the whole answer, so only that is stored.
 import { objectsIn, textIn } from "./format.js";
 import { namedEvent } from "./sse.js";
-
-/**
- * @typedef {import("./format.js").Json} Json
- * @typedef {import("./format.js").Piece} Piece
- */
+/** @import { Format, Json, Piece } from "../types.js" */
 
 /** The member with the input of a call, and the name of the events that stream it. @type {Map<string, string[]>} */
 const inputs = new Map([
@@ -22,7 +18,7 @@ const parts = new Map([
   ["summary_text", ["text", "reasoning_summary_text"]],
 ]);
 
-/** @type {import("./format.js").Format} */
+/** @type {Format} */
 export const responses = {
   name: "responses",
   provider: "openai",

@@ -1,4 +1,5 @@
 import { callEvents } from "../events.js";
+/** @import { Attempt, Piece } from "../types.js" */
 
 /** Speaker writes one answer of a model into the conversation. */
 export class Speaker {
@@ -9,7 +10,7 @@ export class Speaker {
   /** @type {{ id: string, kind: string, block: unknown } | undefined} */
   #last;
 
-  /** @param {import("../steps/attempt.js").Attempt} attempt */
+  /** @param {Attempt} attempt */
   constructor(attempt) {
     this.#attempt = attempt;
   }
@@ -20,7 +21,7 @@ export class Speaker {
 
   /**
    * say streams a piece. Signatures and redacted thinking go where the export for Anthropic looks for them.
-   * @param {import("./format.js").Piece} piece
+   * @param {Piece} piece
    */
   say({ kind, block, text, signature, redacted }) {
     const delta = typeof text === "string" ? text : "";

@@ -7,13 +7,13 @@ export const done = "[DONE]";
 /** dataEvent returns an event without a name. @param {unknown} frame */
 export const dataEvent = (frame) => `data: ${frame === done ? done : JSON.stringify(frame)}\n\n`;
 
-/** namedEvent returns an event whose name is the type of its frame. @param {import("./format.js").Json} frame */
+/** namedEvent returns an event whose name is the type of its frame. @param {Record<string, any>} frame */
 export const namedEvent = (frame) => `event: ${frame.type}\n${dataEvent(frame)}`;
 
 /**
  * framesOf yields the JSON objects of a stream, up to `[DONE]`. It throws if an event has no JSON.
  * @param {ReadableStream<Uint8Array>} body
- * @returns {AsyncGenerator<import("./format.js").Json, void, void>}
+ * @returns {AsyncGenerator<Record<string, any>, void, void>}
  */
 export async function* framesOf(body) {
   for await (const { name, data } of eventsOf(body)) {

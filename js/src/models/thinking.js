@@ -5,8 +5,7 @@ import { canonical } from "../json.js";
 import { digest } from "../platform/digest.js";
 import { perObject } from "../platform/per-object.js";
 import { objectsIn, textIn } from "./format.js";
-
-/** @typedef {import("./format.js").Json} Json */
+/** @import { Json, ModelRequest } from "../types.js" */
 
 /** The member of the metadata of a reasoning message that has the digest of the messages before it. */
 const signedAfterKey = "runlog.signedAfter";
@@ -151,7 +150,7 @@ export function expectStale(steps, { content }) {
 /**
  * withoutStaleThinking drops all thinking of earlier runs and hosts if some was signed with another system prompt or other tools.
  * @param {object} steps
- * @param {import("./request.js").ModelRequest} request
+ * @param {ModelRequest} request
  * @returns {Promise<{ body: Json, changes?: RequestInit }>}
  */
 export async function withoutStaleThinking(steps, { body, headers: given }) {

@@ -15,11 +15,11 @@ import { callerOf, endedText, warnIfUnbound } from "./binding.js";
 import { earlierCallsOf, unansweredQuestionAbout } from "./earlier-calls.js";
 import { failRun } from "./failure.js";
 import { pairingOf } from "./pairing.js";
+/** @import { Scope } from "../types.js" */
+/** @import { Caller } from "./binding.js" */
+/** @import { EarlierCall } from "./earlier-calls.js" */
 
 /**
- * @typedef {import("../steps/scope.js").Scope} Scope
- * @typedef {import("./binding.js").Caller} Caller
- * @typedef {import("./earlier-calls.js").EarlierCall} EarlierCall
  * @typedef {Object} Call
  * @property {string} id in the conversation
  * @property {string} [sentId] the id that the library knows

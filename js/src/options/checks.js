@@ -1,5 +1,6 @@
 // Checks of options. JSON turns NaN and an invalid Date into null, so the cluster would not see these mistakes.
 import { checkOptions } from "./names.js";
+/** @import { AskOptions, Priority } from "../types.js" */
 
 /**
  * checkName throws unless an option is absent, or is a text that is not empty.
@@ -51,7 +52,7 @@ const earliestMs = 5e11;
  */
 export const timeOfDate = (date) => (date.getTime() < earliestMs ? 0 : date.getTime());
 
-/** @param {import("../../index.js").AskOptions["limit"]} limit */
+/** @param {AskOptions["limit"]} limit */
 export function limitOf(limit) {
   if (limit === undefined) return undefined;
   if (typeof limit !== "object") throw wrong("limit", "an object with key and max", limit);
@@ -81,7 +82,7 @@ export function checkTakeover(value) {
 
 /**
  * priorityOf returns a priority. `null` means absent.
- * @param {import("../../index.js").Priority | null | undefined} priority
+ * @param {Priority | null | undefined} priority
  */
 export function priorityOf(priority) {
   if (!["high", "normal", "low"].includes(priority ?? "normal")) throw wrong("priority", '"high", "normal" or "low"', priority);

@@ -1,4 +1,5 @@
 // The steps of earlier runs that got an answer to the same question, and did not finish. The node has decided what counts.
+/** @import { Finished, Json } from "../types.js" */
 
 /**
  * @typedef {Object} EarlierStep
@@ -7,7 +8,7 @@
  * @property {string} runId where the step first began
  * @property {string} name
  * @property {boolean} [answered] whether the conversation has a result for the call
- * @property {Record<string, any>} [result] the TOOL_CALL_RESULT that the conversation lacks
+ * @property {Json} [result] the TOOL_CALL_RESULT that the conversation lacks
  * @property {Array<{ event: any, events?: any[] }>} records of the step, and of the steps inside a tool
  */
 
@@ -18,7 +19,7 @@ export class Earlier {
   #others;
   /** The TOOL_CALL_RESULTs that this run owes to the conversation. */
   results;
-  /** The records of the tools that have ended. @type {import("./past.js").Finished[]} */
+  /** The records of the tools that have ended. @type {Finished[]} */
   finishedTools;
   /** The ids of the calls whose tools have begun. */
   callIds;
@@ -50,7 +51,7 @@ export class Earlier {
 
 /**
  * hasOpenCalls reports whether a conversation has a call without a result.
- * @param {Array<Record<string, any>>} messages
+ * @param {Json[]} messages
  */
 export function hasOpenCalls(messages) {
   const answered = new Set(messages.map(({ toolCallId }) => toolCallId));
@@ -61,7 +62,7 @@ export function hasOpenCalls(messages) {
  * withResults returns a conversation in which these results follow their calls. They replace what a call has: a denial, or a
  * result from the page that does not know of the effect.
  * @param {any[]} messages
- * @param {Array<Record<string, any>>} results TOOL_CALL_RESULTs
+ * @param {Json[]} results TOOL_CALL_RESULTs
  */
 export function withResults(messages, results) {
   const all = messages.filter((message) => !results.some(({ toolCallId }) => toolCallId === message.toolCallId));

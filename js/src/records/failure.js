@@ -1,6 +1,7 @@
 // What records keep of an exception, and the error that each host makes from that.
 import { interruptedResult, timeoutCode } from "../events.js";
 import { StepFailed, StepInterrupted, cut, stackOf, textOf } from "../steps/errors.js";
+/** @import { Finished } from "../types.js" */
 
 /**
  * @typedef {Object} Cause an exception, as all languages store it
@@ -9,7 +10,7 @@ import { StepFailed, StepInterrupted, cut, stackOf, textOf } from "../steps/erro
  * @property {string | number} [code]
  * @property {number} [status]
  * @property {Record<string, unknown>} [members] its other members that are numbers, booleans or short texts
- * @typedef {Pick<import("./past.js").Finished, "error" | "stack" | "cause" | "code" | "runId" | "by">} Failure
+ * @typedef {Pick<Finished, "error" | "stack" | "cause" | "code" | "runId" | "by">} Failure
  */
 
 /** The step that an error stands for. @type {WeakMap<object, string>} */
@@ -47,7 +48,7 @@ export function agentFailureOf(error) {
 
 /**
  * errorOf returns what a step throws that has failed or was interrupted.
- * @param {import("./past.js").Finished} record
+ * @param {Finished} record
  * @param {{ name: string, call?: unknown }} step
  */
 export function errorOf(record, { name, call }) {

@@ -6,6 +6,7 @@ import { Earlier } from "./earlier.js";
 import { sums } from "./ending.js";
 import { Past, takeEvents } from "./past.js";
 import { retriedRecords } from "./retried.js";
+/** @import { Finished, Hold, Json, Kind, Nodes, Thread, Usage } from "../types.js" */
 
 /** Whether a node refuses step records because it, or another member, has an older version. @param {unknown} error */
 const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found");
@@ -17,7 +18,7 @@ const rowOf = ({ offset, epoch, time, event }) => [offset, epoch, time, event.ev
 export class Journal {
   #nodes;
   #hold;
-  /** The records that refer to events before them, by the offsets of these. @type {Map<number, import("./past.js").Finished>} */
+  /** The records that refer to events before them, by the offsets of these. @type {Map<number, Finished>} */
   #referring = new Map();
   /** The epoch in which a step last finished, plus the releases since then. */
   #excused = 1;
@@ -38,16 +39,16 @@ export class Journal {
   earlier = new Earlier([]);
   /** The ids of the calls that this run has made, or a run that it retries. @type {Set<string>} */
   calls = new Set();
-  /** The TOOL_CALL_RESULTs of this run for calls of earlier runs, by the ids of these. @type {Map<string, Record<string, any>>} */
+  /** The TOOL_CALL_RESULTs of this run for calls of earlier runs, by the ids of these. @type {Map<string, Json>} */
   results = new Map();
-  /** The tokens of all attempts of this run, on all its hosts. @type {import("./ending.js").Usage[]} */
+  /** The tokens of all attempts of this run, on all its hosts. @type {Usage[]} */
   usage = [];
   /** The digests of the instructions that this run has stored. @type {Set<string>} */
   told = new Set();
 
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
-   * @param {import("../holding/hold.js").Hold} hold
+   * @param {Nodes} nodes
+   * @param {Hold} hold
    * @param {boolean} answers as far as the caller knows the input of the run
    * @param {boolean} [again] this host has stored records since it got the run
    */
@@ -70,7 +71,7 @@ export class Journal {
     return this.#hold.epoch - this.#excused;
   }
 
-  /** @param {import("./ending.js").Usage[] | undefined} usage */
+  /** @param {Usage[] | undefined} usage */
   addUsage(usage) {
     if (Array.isArray(usage)) this.usage = sums([...this.usage, ...usage]);
   }
@@ -97,7 +98,7 @@ export class Journal {
       await pause(Math.min(50 * tries, 2000), this.#hold.signal);
     }
     const withdrawals = this.#hold.tail > 1 || this.earlier.finishedTools.length > 0 ? await this.#readEvents() : [];
-    const isOwed = (/** @type {Record<string, any>} */ { toolCallId }) => !this.results.has(toolCallId) && !this.#retriedResults.has(toolCallId);
+    const isOwed = (/** @type {Json} */ { toolCallId }) => !this.results.has(toolCallId) && !this.#retriedResults.has(toolCallId);
     return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(isOwed)];
   }
 
@@ -111,7 +112,7 @@ export class Journal {
   /** isFirstAnswer reports whether the run directly follows the run whose questions it answers. */
   async #isFirstAnswer() {
     const { runId, threadId, signal } = this.#hold;
-    /** @type {import("../cluster/history.js").Thread} */
+    /** @type {Thread} */
     const { runs, interrupts } = await this.#nodes.json(threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"), { signal, patienceMs: Infinity });
     return runs[0]?.runId === runId && interrupts.every((asked) => asked.byRunId !== runId || asked.runId === runs[1]?.runId);
   }
@@ -179,7 +180,7 @@ export class Journal {
         if (event.type === "TOOL_CALL_RESULT" && !this.calls.has(event.toolCallId)) this.results.set(event.toolCallId, event);
         const [, message, edge] = /^(?:(TEXT|REASONING)_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event.type) ?? [];
         if (!edge) continue;
-        const kind = /** @type {import("../events.js").Kind | undefined} */ (message) ?? "CALL";
+        const kind = /** @type {Kind | undefined} */ (message) ?? "CALL";
         const id = message ? event.messageId : event.toolCallId;
         if (edge === "START") open.set(`${kind} ${id}`, withdrawal(kind, id));
         else open.delete(`${kind} ${id}`);

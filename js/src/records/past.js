@@ -1,5 +1,7 @@
 import { unstoredCode } from "../steps/errors.js";
 import { typesKey } from "../values.js";
+/** @import { Clock, Note, Usage } from "../types.js" */
+/** @import { EarlierStep } from "./earlier.js" */
 
 /**
  * @typedef {Object} Finished the record of a step that has ended
@@ -16,15 +18,14 @@ import { typesKey } from "../values.js";
  * @property {string} [runId] of the child that has not completed
  * @property {string[]} [by] the inner steps whose failures have ended the function
  * @property {number} [tookMs] how long the function has run. Older versions do not store it
- * @property {import("./ending.js").Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
+ * @property {Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
  * @property {boolean} [interrupted]
  * @property {boolean} [retried] it is from a run that this one retries. The journal adds this
- * @property {import("./ending.js").Note[]} [notes] what the step has added to the end of the run
+ * @property {Note[]} [notes] what the step has added to the end of the run
  * @property {import("../context/context.js").Changed} [context] what the step has changed in the context of its framework
  * @typedef {import("./order.js").Stored & { record: any, optional?: boolean, joined?: boolean }} Stored `optional`: the step began after a failure that a retry
  * tries again, so the agent need not call it. Its outcome has no place in the order. `joined`: the outcome also stands for the begin
  * directly before it, and has its time
- * @typedef {import("./earlier.js").EarlierStep} EarlierStep
  * @typedef {Object} Known what the records say about one step
  * @property {number} attempts
  * @property {number} failures the number of its `retry` records
@@ -113,7 +114,7 @@ export class Past {
 
   /**
    * @param {string} name
-   * @param {import("../holding/clock.js").Clock} clock of this host
+   * @param {Clock} clock of this host
    */
   untilOf(name, clock) {
     const { until, clock: stamp } = this.#steps.get(name)?.last ?? {};

@@ -5,12 +5,10 @@ import { write } from "../holding/written.js";
 import { stackOf, textOf } from "../steps/errors.js";
 import { decode, encode, typesKey } from "../values.js";
 import { errorOf, stepFailureOf } from "./failure.js";
+/** @import { Attempt, Finished, Metadata, Outbox } from "../types.js" */
 
 /**
- * @typedef {import("../steps/attempt.js").Attempt} Attempt
- * @typedef {import("./past.js").Finished} Finished
- * @typedef {import("../steps/outbox.js").Outbox} Outbox
- * @typedef {{ id: string, metadata?: (value: unknown) => import("../events.js").Metadata | undefined }} Call
+ * @typedef {{ id: string, metadata?: (value: unknown) => Metadata | undefined }} Call
  * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has emitted
  * @typedef {{ name: string, call?: Call, recall?: Recall, exact?: boolean } & Pick<Finished, "notes" | "context">} Subject the step. A tool has a `call`.
  * `exact` is the option of `encode`

@@ -1,9 +1,8 @@
 // The run and the step from which the running code stems. A connection or a timer keeps the async context in which it was made, often
 // for the life of the process. So that context has only marks, and keeps no run in memory.
+/** @import { Steps } from "../types.js" */
 
 /**
- * @typedef {import("../steps/steps.js").Steps} Steps
- * @typedef {import("../steps/scope.js").Scope} Scope
  * @typedef {Object} Remains what an async context knows of a run, also after its end
  * @property {string} runId
  * @property {{ deref(): Steps | undefined }} steps

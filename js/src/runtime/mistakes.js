@@ -1,6 +1,7 @@
 // Mistakes of an agent that do harm only after a crash. A refusal would break programs that work, so the host warns of them.
 import { runPath } from "../cluster/nodes.js";
 import { warnOnce } from "../warnings.js";
+/** @import { Hold, Nodes, Note, Task } from "../types.js" */
 
 /** @type {((callback: () => void) => void) | undefined} */
 const nextTick = /** @type {any} */ (globalThis).process?.versions?.node && /** @type {any} */ (globalThis).process.nextTick;
@@ -17,7 +18,7 @@ export class SharedNames {
 
   /**
    * watch takes the call of a step. It must react to the outcome before the agent does.
-   * @param {import("../steps/performer.js").Task} task
+   * @param {Task} task
    * @param {Promise<unknown>} outcome
    */
   watch({ name: numbered, streams }, outcome) {
@@ -48,9 +49,9 @@ export class SharedNames {
 
 /**
  * checkQuestions warns if a question names a call that the conversation lacks. It reads that only for a call that the run has not made.
- * @param {import("../cluster/nodes.js").Nodes} nodes
- * @param {import("../holding/hold.js").Hold} hold
- * @param {import("../records/ending.js").Note[]} notes
+ * @param {Nodes} nodes
+ * @param {Hold} hold
+ * @param {Note[]} notes
  * @param {Set<string>} made
  */
 export async function checkQuestions(nodes, hold, notes, made) {

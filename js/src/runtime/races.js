@@ -1,8 +1,8 @@
 // Whether anybody still waits for an inbox without a signal. JavaScript does not tell the losers of a race, so the promises of steps
 // note who waits for them. This is partly a guess. It stays for the programs that rely on it: do not extend it.
+/** @import { Task } from "../types.js" */
 
 /**
- * @typedef {import("../steps/performer.js").Task} Task
  * @typedef {Object} Consumer one `then` or `await` of the promise of an inbox, or of one that stems from it
  * @property {Link} [next] what waits for the promise that `then` has returned
  * @property {Function[]} [settlers] the functions with which the runtime settles another promise, such as that of a race

@@ -1,4 +1,4 @@
-/** @typedef {import("./alignment.js").Item} Item */
+/** @import { Item } from "./alignment.js" */
 
 /** Types that leave the chunk streams of their lane open. */
 const closesNothing = new Set(["RAW", "CUSTOM", "ACTIVITY_SNAPSHOT", "ACTIVITY_DELTA", "REASONING_ENCRYPTED_VALUE", "SUBAGENT_STARTED"]);

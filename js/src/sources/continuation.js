@@ -2,6 +2,7 @@
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../error.js";
 import { withdrawal } from "../events.js";
+/** @import { Hold, Nodes } from "../types.js" */
 
 /**
  * afterEarlierHosts fits the events of a source to those that the run has already.
@@ -10,8 +11,8 @@ import { withdrawal } from "../events.js";
  * addition, so that new text does not become part of an old message. What the earlier hosts left open, and the source does
  * not continue, is ended: a half text stays, and a half tool call is withdrawn.
  * @param {AsyncIterable<any>} events
- * @param {import("../cluster/nodes.js").Nodes} nodes
- * @param {import("../holding/hold.js").Hold} hold
+ * @param {Nodes} nodes
+ * @param {Hold} hold
  * @param {string} runId as the source knows it
  * @returns {AsyncGenerator<any, void, void>}
  */
@@ -35,8 +36,8 @@ export async function* afterEarlierHosts(events, nodes, hold, runId) {
 
 /**
  * earlierEvents returns the message ids of a run, and an END event for each message and call that is open.
- * @param {import("../cluster/nodes.js").Nodes} nodes
- * @param {import("../holding/hold.js").Hold} hold
+ * @param {Nodes} nodes
+ * @param {Hold} hold
  */
 async function earlierEvents(nodes, { runId, signal }) {
   /** @type {Set<string>} */

@@ -1,12 +1,10 @@
 import { RunlogError } from "../error.js";
 import { turn } from "../platform/pause.js";
 import { Count } from "./count.js";
+/** @import { Clock, Hold, Outbox, Task } from "../types.js" */
+/** @import { Wait } from "./waits.js" */
 
-/**
- * @typedef {import("./waits.js").Wait} Wait
- * @typedef {import("./performer.js").Task} Task
- * @typedef {Pick<Task, "name" | "repeat">} Work
- */
+/** @typedef {Pick<Task, "name" | "repeat">} Work */
 
 /** A host keeps a run whose next wait ends within this time. */
 const shortMs = 5000;
@@ -45,11 +43,11 @@ export class Activity {
   #timer;
 
   /**
-   * @param {import("../holding/hold.js").Hold} hold
-   * @param {import("./outbox.js").Outbox} outbox
+   * @param {Hold} hold
+   * @param {Outbox} outbox
    * @param {import("./place.js").Place} place
    * @param {AbortSignal} draining
-   * @param {import("../holding/clock.js").Clock} clock
+   * @param {Clock} clock
    */
   constructor(hold, outbox, place, draining, clock) {
     this.#clock = clock;

@@ -1,4 +1,5 @@
 import { onAbort } from "../platform/signals.js";
+/** @import { Hold, Task } from "../types.js" */
 
 /**
  * Admission decides whether a step may begin. During a drain, only a step that a running step waits for may. When the agent
@@ -8,13 +9,13 @@ export class Admission {
   #hold;
   #activity;
   #draining;
-  /** The steps between their `begin` and their record. @type {Set<import("./performer.js").Task>} */
+  /** The steps between their `begin` and their record. @type {Set<Task>} */
   #running = new Set();
   /** Rejects when the run is given up. It exists when a step was refused. @type {Promise<never> | undefined} */
   #refusal;
 
   /**
-   * @param {import("../holding/hold.js").Hold} hold
+   * @param {Hold} hold
    * @param {import("./activity.js").Activity} activity
    * @param {AbortSignal} draining
    */
@@ -27,7 +28,7 @@ export class Admission {
   /**
    * admit does the work of a step. If the step may not begin, it rejects when the run is given up.
    * @template T
-   * @param {import("./performer.js").Task} task
+   * @param {Task} task
    * @param {() => Promise<T>} work
    */
   async admit(task, work) {
@@ -40,13 +41,13 @@ export class Admission {
     }
   }
 
-  /** @param {import("./performer.js").Task} task */
+  /** @param {Task} task */
   #isAwaited({ name, doubtful }) {
     return [...this.#running].some((other) => doubtful || other.pulled || name.startsWith(`${other.name}/`));
   }
 
   /**
-   * @param {import("./performer.js").Task} task
+   * @param {Task} task
    * @returns {Promise<never>}
    */
   #refuse(task) {

@@ -5,11 +5,8 @@ import { checkCount, checkDuration, checkName, limitOf, timeoutOf, wrong } from 
 import { checkOptions, listOf, refuseUnknown, warnOfOptions, warnOfUnknown } from "../options/names.js";
 import { shared } from "../platform/signals.js";
 import { plainJson } from "../values.js";
-
-/**
- * @typedef {import("./waiter.js").Awaited} Awaited
- * @typedef {import("../holding/clock.js").Clock} Clock
- */
+/** @import { Attempt, Clock, Json, StepOptions, Usage } from "../types.js" */
+/** @import { Awaited } from "./waiter.js" */
 
 /** A duration of more than 31 years is a time that was meant as a Date. */
 const longestMs = 1e12;
@@ -21,7 +18,7 @@ const endStatuses = ["completed", "waiting", "cancelled", "failed", "lost"];
  * @param {string} what
  * @param {unknown} name
  * @param {unknown} fn
- * @returns {(attempt: import("./attempt.js").Attempt) => any}
+ * @returns {(attempt: Attempt) => any}
  */
 export function workOf(method, what, name, fn) {
   if (typeof name !== "string" || name === "" || typeof fn !== "function") throw new TypeError(`${method}: give ${what} and a function`);
@@ -40,7 +37,7 @@ export function nameOf(method, name) {
 
 /**
  * @param {"step" | "tool"} method
- * @param {import("../../index.js").StepOptions | undefined} options
+ * @param {StepOptions | undefined} options
  */
 export function stepOptionsOf(method, options) {
   const repeat = options?.repeat ?? true;
@@ -110,7 +107,7 @@ export function deferOf(input, options) {
  * childOf copies the input, because the agent may change it before it is sent.
  * @param {string} method
  * @param {unknown} input
- * @param {Record<string, any>} options
+ * @param {Json} options
  */
 function childOf(method, input, { agent, limit, metadata }) {
   if (isDeclared(input)) throw new TypeError(`${method}: give the agent as an option, as in ${method}(name, input, { agent })`);
@@ -138,7 +135,7 @@ function optionsOf(taker, what, value) {
 /**
  * @param {string} what
  * @param {unknown} value
- * @returns {Record<string, any>}
+ * @returns {Json}
  */
 function objectOf(what, value) {
   if (!isObject(value)) throw wrong(what, "an object", value);
@@ -165,7 +162,7 @@ function durationOf(what, ms) {
 /**
  * usageOf checks the tokens that a step reports.
  * @param {any} usage
- * @returns {import("../records/ending.js").Usage}
+ * @returns {Usage}
  */
 export function usageOf(usage) {
   if (!isObject(usage)) throw wrong("the argument of usage", "an object with model and inputTokens", usage);

@@ -6,11 +6,7 @@ import { needsSharing, withReferences } from "../records/shared-texts.js";
 import { toldIn } from "../records/told.js";
 import { usageOf } from "./arguments.js";
 import { markMember } from "./scope.js";
-
-/**
- * @typedef {import("../events.js").Kind} Kind
- * @typedef {import("../events.js").Metadata} Metadata
- */
+/** @import { Json, Kind, Metadata, Outbox, Scope, Step, Usage } from "../types.js" */
 
 /** Attempt is one call of the function of a step. It streams the messages, and collects the other events for the record. */
 export class Attempt {
@@ -25,17 +21,17 @@ export class Attempt {
   #told;
   /** Why the log has refused a live event. @type {unknown} */
   refused;
-  /** The tokens that the function has used itself. @type {import("../records/ending.js").Usage[]} */
+  /** The tokens that the function has used itself. @type {Usage[]} */
   usage = [];
   #began = performance.now();
-  /** The members of the record that say what the attempt has cost. `close` sets them. @type {{ tookMs?: number, usage?: import("../records/ending.js").Usage[] }} */
+  /** The members of the record that say what the attempt has cost. `close` sets them. @type {{ tookMs?: number, usage?: Usage[] }} */
   cost = {};
   /** What the record of a failure says about the prompt of a model call. @type {object | undefined} */
   mark;
 
   /**
-   * @param {import("./outbox.js").Outbox} outbox
-   * @param {import("./scope.js").Scope} scope of the steps inside this one
+   * @param {Outbox} outbox
+   * @param {Scope} scope of the steps inside this one
    * @param {{ id: string, name: string, calls: Set<string>, told: Set<string>, key: string, attempt: number, signal: AbortSignal }} facts
    * `calls` gets the ids of the calls that the step makes. `told` has the digests of the instructions that the run has stored
    */
@@ -46,7 +42,7 @@ export class Attempt {
     this.#outbox = outbox;
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
     this.id = id;
-    /** What the function of a user gets. @type {import("../../index.js").Step & Record<symbol, unknown>} */
+    /** What the function of a user gets. @type {Step & Record<symbol, unknown>} */
     this.step = {
       key, attempt, signal, [markMember]: scope.mark,
       text: (delta) => void (delta !== "" && this.say("TEXT", id, delta)),
@@ -79,7 +75,7 @@ export class Attempt {
 
   /**
    * storeInstructions stores what a request tells the model. If the run has that already, it stores only the digest.
-   * @param {Record<string, any>} request
+   * @param {Json} request
    */
   async storeInstructions(request) {
     const told = toldIn(request), sum = await digest(JSON.stringify(told));

@@ -5,8 +5,7 @@ import { turn } from "../platform/pause.js";
 import { onAbort } from "../platform/signals.js";
 import { warnOnce } from "../warnings.js";
 import { Abandoned } from "./errors.js";
-
-/** @typedef {import("./performer.js").Task} Task */
+/** @import { Hold, Outbox, Task } from "../types.js" */
 
 /** Unheard says that nobody listens to an inbox any more. */
 class Unheard extends Error {}
@@ -19,8 +18,8 @@ export class Inbox {
   #last = Promise.resolve();
 
   /**
-   * @param {import("../holding/hold.js").Hold} hold
-   * @param {import("./outbox.js").Outbox} outbox
+   * @param {Hold} hold
+   * @param {Outbox} outbox
    */
   constructor(hold, outbox) {
     this.#hold = hold;

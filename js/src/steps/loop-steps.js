@@ -3,8 +3,7 @@ import { flagOf, timeoutOf } from "../options/checks.js";
 import { abortWith, childController } from "../platform/signals.js";
 import { blame, causeIn, standInFor } from "../records/failure.js";
 import { StepFailed, textOf } from "./errors.js";
-
-/** @typedef {import("./scope.js").Scope} Scope */
+/** @import { Attempt, Scope } from "../types.js" */
 
 /**
  * LoopSteps has the steps of one loop of a framework. When a timeout, a signal or an error ends the loop, its running tools time
@@ -20,7 +19,7 @@ export class LoopSteps {
   /** The signals that end the loop, each with the function that lets go of it. @type {Map<AbortSignal, () => void>} */
   #followed = new Map();
   #hasTimedOut = false;
-  /** The last model call. The step that gives up repeats its error. @type {import("./attempt.js").Attempt | undefined} */
+  /** The last model call. The step that gives up repeats its error. @type {Attempt | undefined} */
   #asked;
   /** The error with which the loop ended on an earlier host. @type {{ error: Error, isReplayed: boolean } | undefined} */
   #earlier;
@@ -73,7 +72,7 @@ export class LoopSteps {
   /**
    * model is the step of a model call. It throws what the loop has thrown on an earlier host, if it gave up here.
    * @template T
-   * @param {(attempt: import("./attempt.js").Attempt) => T | PromiseLike<T>} work
+   * @param {(attempt: Attempt) => T | PromiseLike<T>} work
    * @param {Parameters<Scope["step"]>[2]} options
    * @returns {Promise<T>}
    */

@@ -3,23 +3,26 @@ import { RunlogError } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { outcomeOf, storeCopy, storeInterruption } from "../records/record.js";
 import { Abandoned } from "./errors.js";
+/** @import { EarlierStep } from "../records/earlier.js" */
+/** @import { Attempt, Finished, Hold, Outbox, Scope, Usage } from "../types.js" */
+/** @import { Awaited, Waiter } from "./waiter.js" */
 
 /**
  * @typedef {Object} Call one call of a step
- * @property {import("./scope.js").Scope} scope
- * @property {(attempt: import("./attempt.js").Attempt) => unknown} [work]
- * @property {import("./waiter.js").Awaited} [awaited] in place of `work`
+ * @property {Scope} scope
+ * @property {(attempt: Attempt) => unknown} [work]
+ * @property {Awaited} [awaited] in place of `work`
  * @property {boolean} repeat
  * @property {import("./retry.js").Retry} [retry]
  * @property {number} [timeoutMs] of each attempt
  * @property {AbortSignal} [endsWith] the attempt times out when it aborts
  * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
- * @property {boolean} [streams]
+ * @property {boolean} [streams] code outside it sees its progress
  * @property {() => void} [onAbandoned] says that the step will never return
  * @property {boolean} [pulled] it only goes on while code outside it reads its progress, and that code can call steps
  * @property {boolean} [doubtful] it may be inside another step, although its scope is not
  * @property {string} [callId] of a tool
- * @property {(value: any) => import("../records/ending.js").Usage[]} [usageOf] finds the tokens in a result that an older version has stored
+ * @property {(value: any) => Usage[]} [usageOf] finds the tokens in a result that an older version has stored
  * @property {import("../context/context.js").Watch} [watch]
  * @property {import("../runtime/races.js").Audience} [audience] of an inbox without a signal
  * @property {boolean} [isDecided] the result of an inbox is on its way to the log
@@ -32,8 +35,6 @@ import { Abandoned } from "./errors.js";
  * @property {import("./scope.js").Origin} [origin] of that step
  * @property {object} begin the members of its next `begin`
  * @property {() => Promise<string>} key
- * @typedef {import("../records/past.js").Finished} Finished
- * @typedef {import("../records/earlier.js").EarlierStep} EarlierStep
  */
 
 /** Performer decides what a step does: it returns a record, is interrupted, waits, or runs its function. */
@@ -42,13 +43,13 @@ export class Performer {
 
   /**
    * @param {Object} parts
-   * @param {import("../holding/hold.js").Hold} parts.hold
+   * @param {Hold} parts.hold
    * @param {import("../records/journal.js").Journal} parts.journal
-   * @param {import("./outbox.js").Outbox} parts.outbox
+   * @param {Outbox} parts.outbox
    * @param {AbortController} parts.path
    * @param {import("./admission.js").Admission} parts.admission
    * @param {import("./place.js").Place} parts.place
-   * @param {import("./waiter.js").Waiter} parts.waiter
+   * @param {Waiter} parts.waiter
    * @param {import("./runner.js").Runner} parts.runner
    */
   constructor(parts) {

@@ -7,16 +7,16 @@ import { Attempt } from "./attempt.js";
 import { StepFailed, keepThrown, unstoredCode } from "./errors.js";
 import { delayOf, triesAgain } from "./retry.js";
 import { Scope } from "./scope.js";
+/** @import { Clock, Finished, Hold, Outbox, Steps, Task } from "../types.js" */
 
 /**
- * @typedef {import("./performer.js").Task} Task
  * @typedef {Object} Try one attempt, with all that belongs to it
  * @property {Task} task
  * @property {Attempt} attempt
  * @property {Scope} inner
  * @property {Timeout} [timeout]
  * @property {number} failures of the attempts before it
- * @property {import("../records/past.js").Finished["context"]} [context] what it has changed
+ * @property {Finished["context"]} [context] what it has changed
  * @typedef {{ value?: unknown, retry?: { until: number, hasSteps: boolean } }} End
  */
 
@@ -36,11 +36,11 @@ export class Runner {
 
   /**
    * @param {Object} parts
-   * @param {import("./steps.js").Steps} parts.steps
-   * @param {import("../holding/hold.js").Hold} parts.hold
-   * @param {import("../holding/clock.js").Clock} parts.clock
+   * @param {Steps} parts.steps
+   * @param {Hold} parts.hold
+   * @param {Clock} parts.clock
    * @param {import("../records/journal.js").Journal} parts.journal
-   * @param {import("./outbox.js").Outbox} parts.outbox
+   * @param {Outbox} parts.outbox
    * @param {import("./admission.js").Admission} parts.admission
    * @param {import("./place.js").Place} parts.place
    * @param {import("./waits.js").Waits} parts.waits
@@ -201,7 +201,7 @@ export class Runner {
   /**
    * throw throws the failure that was just stored, when it is its turn.
    * @param {Task} task
-   * @param {import("../records/past.js").Finished} record
+   * @param {Finished} record
    * @param {unknown} thrown
    * @returns {Promise<never>}
    */

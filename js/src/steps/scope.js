@@ -5,12 +5,8 @@ import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from
 import { Count } from "./count.js";
 import { StepInterrupted } from "./errors.js";
 import { Refusals } from "./refusals.js";
-
-/**
- * @typedef {import("./steps.js").Steps} Steps
- * @typedef {import("./attempt.js").Attempt} Attempt
- * @typedef {import("../records/ending.js").Note} Note
- */
+/** @import { Context, Watch } from "../context/context.js" */
+/** @import { Attempt, Metadata, Note, PlainRunner, Steps, Task } from "../types.js" */
 
 /** The member of an agent's context that has its steps. */
 export const stepsMember = Symbol.for("@runlog/client/1/steps");
@@ -33,18 +29,10 @@ export function scopeOf(run) {
  * @property {string} name the numbered name
  * @property {import("../records/past.js").Past} past
  * @property {Origin} [origin] if it is a tool that continues one of an earlier run, or is inside such a tool
- * @property {import("../context/context.js").Watch} [watch]
+ * @property {Watch} [watch]
  * @property {boolean} [isModelCall] an adapter calls a model in it
  * @typedef {{ runId: string, name: string }} Origin where a step first began. Its key comes from there
- * @typedef {Object} Options of a step
- * @property {boolean} [repeat]
- * @property {import("./retry.js").Retry} [retry]
- * @property {number} [timeoutMs]
- * @property {AbortSignal} [endsWith] the attempt times out when it aborts
- * @property {AbortSignal} [hurriesWith] the delay before the next attempt ends when it aborts
- * @property {boolean} [exact] the result keeps Dates, Maps and similar values
- * @property {boolean} [doubtful] the caller may be inside another step
- * @property {import("../context/context.js").Watch} [watch]
+ * @typedef {Partial<Pick<Task, "repeat" | "retry" | "timeoutMs" | "endsWith" | "hurriesWith" | "exact" | "doubtful" | "watch">>} Options of a step
  */
 
 /** Scope is the agent, or the function of one step. It numbers the names of the steps directly inside it. */
@@ -128,9 +116,8 @@ export class Scope {
    * @template T
    * @param {string} name
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {Options & { streams?: boolean, pulled?: boolean, callId?: string, recall?: import("../records/record.js").Recall } & Pick<import("./performer.js").Call, "usageOf" | "onAbandoned">} [options] `streams`: code
-   * outside the step sees its progress. `pulled`: it waits for that code. `callId`: it is the tool of this call, but stores no result for it. `recall` is
-   * called only on a later host
+   * @param {Options & Pick<Task, "streams" | "pulled" | "callId" | "recall" | "usageOf" | "onAbandoned">} [options]
+   * `callId`: it is the tool of this call, but stores no result for it. `recall` is called only on a later host
    * @returns {Promise<T>}
    */
   step(name, work, options = {}) {
@@ -143,7 +130,7 @@ export class Scope {
    * @template T
    * @param {string} callId
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {Options & { metadata?: (value: unknown) => import("../events.js").Metadata | undefined }} [options]
+   * @param {Options & { metadata?: (value: unknown) => Metadata | undefined }} [options]
    * @returns {Promise<T>}
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, ...options } = {}) {
@@ -163,7 +150,7 @@ export class Scope {
 
   /**
    * abandons reports whether a step of this scope stops waiting. Only an agent that has returned still waits for retries.
-   * @param {import("./performer.js").Task} task
+   * @param {Task} task
    */
   abandons({ awaited }) {
     return this.ended !== undefined && (awaited !== undefined || this.outer !== undefined || this.ended !== "returned");
@@ -229,7 +216,7 @@ export class Scope {
 
   /**
    * restoreEarlier gives a context the changes of the tools that an earlier run has finished after an answer.
-   * @param {import("../context/context.js").Context} context
+   * @param {Context} context
    */
   restoreEarlier(context) {
     context.restoreEarlier(this.#steps.takeEarlierTools());
@@ -279,7 +266,7 @@ export class Scope {
   /**
    * forUsers returns the public methods that start steps.
    * @param {boolean} [doubtful]
-   * @returns {import("../client/client.js").Runner}
+   * @returns {PlainRunner}
    */
   forUsers(doubtful) {
     return {

@@ -1,12 +1,13 @@
 import { runPath } from "../cluster/nodes.js";
+/** @import { Nodes, Usage, UsageSoFar } from "../types.js" */
 
 /**
  * spentSoFar returns the tokens of a run, with those of its children that have ended.
- * @param {import("../cluster/nodes.js").Nodes} nodes
+ * @param {Nodes} nodes
  * @param {string} runId
- * @param {import("../records/ending.js").Usage[]} own as the host has counted them
+ * @param {Usage[]} own as the host has counted them
  * @param {AbortSignal} signal
- * @returns {Promise<import("../../index.js").UsageSoFar>}
+ * @returns {Promise<UsageSoFar>}
  */
 export async function spentSoFar(nodes, runId, own, signal) {
   const { endedChildren } = await nodes.json(runPath(runId, "/usage?consistency=linearizable"), { signal, patienceMs: Infinity });

@@ -36,6 +36,7 @@ import { checkReplay } from "./slow-replays.js";
 import { spentSoFar } from "./spent.js";
 import { Waiter } from "./waiter.js";
 import { Waits } from "./waits.js";
+/** @import { Finished, History, Hold, Json, Level, Nodes, PlainRunner, Position, RecordContext, Task, Tenant } from "../types.js" */
 
 /** After this time, the host names the steps that keep the run of an ended agent open. */
 const warnAfterMs = 10_000;
@@ -69,7 +70,7 @@ export class Steps {
   scopes = new WeakMap();
   /** @type {(() => void) | undefined} */
   #unfollow;
-  /** @type {Promise<import("../../index.js").History & { resume: unknown }> | undefined} */
+  /** @type {Promise<History & { resume: unknown }> | undefined} */
   #history;
   /** What the caller of the run gets in place of the result of a framework. @type {WeakMap<object, () => unknown>} */
   answers = new WeakMap();
@@ -79,9 +80,9 @@ export class Steps {
   expectedModels = new Set();
 
   /**
-   * @param {import("../cluster/nodes.js").Nodes} nodes
-   * @param {import("../holding/hold.js").Hold} hold
-   * @param {{ input?: Record<string, any>, maxTakeovers: number, maxCutOffs?: number, globalHooks: boolean, draining: AbortSignal, level: import("../cluster/level.js").Level, tenant: import("../cluster/tenant.js").Tenant }} options
+   * @param {Nodes} nodes
+   * @param {Hold} hold
+   * @param {{ input?: Json, maxTakeovers: number, maxCutOffs?: number, globalHooks: boolean, draining: AbortSignal, level: Level, tenant: Tenant }} options
    */
   constructor(nodes, hold, options) {
     this.#nodes = nodes;
@@ -158,7 +159,7 @@ export class Steps {
    * exported returns the conversation up to the question, in the form of a provider.
    * @param {"openai" | "anthropic"} format
    * @param {number} maxChars
-   * @param {import("../cluster/history.js").Position} [end] in place of the question
+   * @param {Position} [end] in place of the question
    */
   exported(format, maxChars, end) {
     return this.keep(() => readExport(this.#nodes, this.#hold, format, maxChars, end));
@@ -170,13 +171,13 @@ export class Steps {
       ({ ...history, resume: history.interrupts.length > 0 ? (await readInput(this.#nodes, this.#hold))?.resume : [] })));
   }
 
-  /** position returns the present end of the run's log. @returns {Promise<import("../cluster/history.js").Position>} */
+  /** position returns the present end of the run's log. @returns {Promise<Position>} */
   async position() {
     const { tail } = await readRun(this.#nodes, this.runId, { signal: this.#hold.signal, patienceMs: Infinity });
     return { runId: this.runId, at: tail };
   }
 
-  /** rejected returns the attachments that a model has rejected in an earlier run. @param {Array<Record<string, any>>} messages @param {string} [model] */
+  /** rejected returns the attachments that a model has rejected in an earlier run. @param {Json[]} messages @param {string} [model] */
   rejected(messages, model) {
     if (model) this.expectedModels.add(model);
     return this.keep(() => readRejected(this, messages, model));
@@ -201,7 +202,7 @@ export class Steps {
   /** context returns what steps add to the context of an agent. */
   context() {
     const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#runner.working > 0);
-    return /** @satisfies {import("../client/client.js").Runner & Pick<import("../../index.js").RecordContext, "interrupt" | "usage"> & Record<symbol, object>} */ ({
+    return /** @satisfies {PlainRunner & Pick<RecordContext, "interrupt" | "usage"> & Record<symbol, object>} */ ({
       [stepsMember]: this,
       [markMember]: this.#root.mark,
       step: (name, fn, options) => runner().step(name, fn, options),
@@ -254,7 +255,7 @@ export class Steps {
 
   /**
    * completed returns a conversation with the results of the tools that an earlier run has begun after an answer.
-   * @param {Array<Record<string, any>>} messages up to the question of the run
+   * @param {Json[]} messages up to the question of the run
    */
   async completed(messages) {
     if (!this.used && !hasOpenCalls(messages)) return messages;
@@ -410,7 +411,7 @@ export class Steps {
 
   /**
    * perform returns the outcome of a step.
-   * @param {import("./performer.js").Task} task
+   * @param {Task} task
    * @returns {Promise<any>}
    */
   perform(task) {
@@ -441,8 +442,8 @@ export class Steps {
 
   /**
    * recall returns a stored outcome when it is its turn.
-   * @param {import("./performer.js").Task} task
-   * @param {import("../records/past.js").Finished} record
+   * @param {Task} task
+   * @param {Finished} record
    */
   #recall(task, record) {
     return new Promise((resolve, reject) => this.#performer.replay(task, record, (isFailure, outcome) => (isFailure ? reject : resolve)(outcome)));
@@ -450,8 +451,8 @@ export class Steps {
 
   /**
    * replay is `perform` for a stored outcome. Each wake repeats all steps of a run, and promises are most of that cost.
-   * @param {import("./performer.js").Task} task
-   * @param {import("../records/past.js").Finished} record
+   * @param {Task} task
+   * @param {Finished} record
    */
   #replay(task, record) {
     task.scope.order.call(task.name, task.streams);

@@ -7,6 +7,7 @@ import { storeError } from "../records/record.js";
 import { Calls } from "./calls.js";
 import { Inbox } from "./inbox.js";
 import { endOf } from "./waits.js";
+/** @import { Clock, Finished, Hold, Level, Outbox, Task, Tenant } from "../types.js" */
 
 /**
  * @typedef {Object} Awaited what a step without a function waits for
@@ -15,8 +16,6 @@ import { endOf } from "./waits.js";
  * @property {AbortSignal} [signal] ends an inbox
  * @property {Child} [call]
  * @typedef {{ input?: object, agent?: string, limit?: object, metadata?: object, timeoutMs?: number, defer?: { on?: string[] } }} Child
- * @typedef {import("./performer.js").Task} Task
- * @typedef {import("../records/past.js").Finished} Finished
  */
 
 /** Waiter performs `sleep`, `inbox`, `call` and `defer`. */
@@ -27,11 +26,11 @@ export class Waiter {
 
   /**
    * @param {Object} parts
-   * @param {import("../holding/hold.js").Hold} parts.hold
-   * @param {import("../holding/clock.js").Clock} parts.clock
-   * @param {import("../cluster/level.js").Level} parts.level
-   * @param {import("../cluster/tenant.js").Tenant} parts.tenant
-   * @param {import("./outbox.js").Outbox} parts.outbox
+   * @param {Hold} parts.hold
+   * @param {Clock} parts.clock
+   * @param {Level} parts.level
+   * @param {Tenant} parts.tenant
+   * @param {Outbox} parts.outbox
    * @param {import("./waits.js").Waits} parts.waits
    */
   constructor(parts) {

@@ -1,5 +1,7 @@
 import { pause, turn } from "../platform/pause.js";
 import { Abandoned } from "./errors.js";
+/** @import { Clock, Hold, Task } from "../types.js" */
+/** @import { Child } from "./calls.js" */
 
 /**
  * @typedef {Object} Wait ends with the first of these things
@@ -7,8 +9,7 @@ import { Abandoned } from "./errors.js";
  * @property {boolean} [message] the inbox is not empty
  * @property {string} [call] the child with this key has ended
  * @property {boolean} [unheard] it is an inbox that has lost a race. `wake` ends it when somebody waits for it again
- * @typedef {{ at: number, message?: boolean, child?: import("./calls.js").Child }} End when and why a wait has ended
- * @typedef {import("./performer.js").Task} Task
+ * @typedef {{ at: number, message?: boolean, child?: Child }} End when and why a wait has ended
  * @typedef {{ task: Task, wait: Wait, resolve: (end: End) => void, reject: (why: unknown) => void }} Open
  */
 
@@ -38,11 +39,11 @@ export class Waits {
   #watching;
 
   /**
-   * @param {import("../holding/hold.js").Hold} hold
+   * @param {Hold} hold
    * @param {AbortController} path
    * @param {import("./activity.js").Activity} activity
    * @param {import("./place.js").Place} place
-   * @param {import("../holding/clock.js").Clock} clock
+   * @param {Clock} clock
    */
   constructor(hold, path, activity, place, clock) {
     this.#clock = clock;
@@ -191,7 +192,7 @@ export class Waits {
    */
   async #ask(watched, waitMs, signal) {
     const json = { message: watched.some(({ wait }) => wait.message), calls: watched.map(({ wait }) => wait.call).filter(Boolean), waitMs };
-    /** @type {{ message?: boolean, calls?: import("./calls.js").Child[] }} */
+    /** @type {{ message?: boolean, calls?: Child[] }} */
     const { message, calls } = await this.#hold.request("/wait", { json, signal, heldMs: waitMs, polls: true });
     const children = new Map(calls?.map((child) => [child.key, child]));
     for (const open of this.#open) {
@@ -205,8 +206,8 @@ export class Waits {
 
 /**
  * endOf returns the end of the wait for a child that has ended.
- * @param {import("./calls.js").Child} child
- * @param {import("../holding/clock.js").Clock} clock
+ * @param {Child} child
+ * @param {Clock} clock
  */
 export const endOf = (child, clock) => ({ at: child.endedAt ? clock.fromLog(child.endedAt) : 0, child });
 

@@ -7,10 +7,11 @@ import { isWithdrawal } from "../events.js";
 import { parsed } from "../json.js";
 import { checkOptions } from "../options/names.js";
 import { decode, typesKey } from "../values.js";
+/** @import { Client, Json } from "../types.js" */
 
 /**
  * tailChunks yields the events of a run. tanstack.d.ts describes it.
- * @param {import("../client/client.js").Client} log
+ * @param {Client} log
  * @param {string} runId
  * @param {{ signal?: AbortSignal }} [options]
  * @returns {AsyncGenerator<any, void, void>}
@@ -30,7 +31,7 @@ export async function* tailChunks(log, runId, options) {
 }
 
 /**
- * @param {Array<Record<string, any>>} messages
+ * @param {Json[]} messages
  * @param {{ allowUntrustedInstructions?: boolean }} [options]
  */
 export function toChatMessages(messages, options) {
@@ -45,7 +46,7 @@ export function toChatMessages(messages, options) {
 
 /**
  * inOrderOfCalls sorts the results of each turn as `chat` does. The log has those of parallel tools in the order of their ends.
- * @param {Array<Record<string, any>>} messages
+ * @param {Json[]} messages
  */
 function inOrderOfCalls(messages) {
   const places = new Map(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }, i) => [id, i]));
@@ -61,7 +62,7 @@ function inOrderOfCalls(messages) {
 
 /**
  * withJsonArguments returns a message whose calls providers accept. Arguments that were cut off get the form of envelopes.
- * @param {Record<string, any>} message
+ * @param {Json} message
  */
 export function withJsonArguments(message) {
   const whole = (/** @type {string} */ text) => (parsed(text) === undefined ? JSON.stringify(text ? { incomplete: text } : {}) : text);
@@ -71,7 +72,7 @@ export function withJsonArguments(message) {
 
 /**
  * resultOf returns a tool's result, as an event or a message. A step stores the text of an error, and TanStack an object.
- * @param {Record<string, any>} result
+ * @param {Json} result
  */
 function resultOf(result) {
   const { content, metadata } = result;
@@ -82,7 +83,7 @@ function resultOf(result) {
 
 /**
  * withParts gives a tool message its images and other parts back. An event has them as JSON, which a model would read as text.
- * @param {Record<string, any>} message
+ * @param {Json} message
  */
 function withParts(message) {
   const { content, metadata } = message;

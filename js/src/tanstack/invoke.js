@@ -12,12 +12,13 @@ import { toChatMessages } from "./chunks.js";
 import { asAnswered } from "./layout.js";
 import { ModelCalls, errorOf } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
+/** @import { History, Json, RecordContext, Scope } from "../types.js" */
 
 /**
  * invoke runs a chat. tanstack.d.ts describes it.
- * @param {import("../../index.js").RecordContext & { input?: Record<string, any> }} run
+ * @param {RecordContext & { input?: Json }} run
  * @param {(options: any) => any} chat
- * @param {Record<string, any>} given
+ * @param {Json} given
  */
 export async function invoke(run, chat, given) {
   const { noRepeat = [], allowUntrustedInstructions, approvalsNeed, toolTimeoutMs, storeInstructions, ...options } = given;
@@ -59,7 +60,7 @@ export async function invoke(run, chat, given) {
 /**
  * passedOver returns the cancelled questions that a message of the user follows, if their calls have no result yet. The input
  * of a queued run does not name them. If an input does, `chat` would put their results behind that message.
- * @param {import("../../index.js").History} history
+ * @param {History} history
  */
 function passedOver({ messages, interrupts }) {
   const before = messages.slice(0, messages.findLastIndex(({ role }) => role === "user") + 1);
@@ -70,7 +71,7 @@ function passedOver({ messages, interrupts }) {
 
 /**
  * isSettled reports whether the call of an approval has its result. An earlier run has then acted on an earlier answer.
- * @param {import("../../index.js").History} history
+ * @param {History} history
  * @param {string} id of the interrupt
  */
 function isSettled({ messages, interrupts }, id) {
@@ -83,7 +84,7 @@ function isSettled({ messages, interrupts }, id) {
 /**
  * decidedCalls returns the calls that a run has answers for: the id with which `chat` has asked, and that of the transcript.
  * They differ if the model has used an id before.
- * @param {import("../../index.js").History["interrupts"]} interrupts those that the run answers
+ * @param {History["interrupts"]} interrupts those that the run answers
  * @returns {Array<[string, string]>}
  */
 function decidedCalls(interrupts) {
@@ -93,7 +94,7 @@ function decidedCalls(interrupts) {
 
 /**
  * editedCalls returns the calls that are approved with other arguments.
- * @param {import("../../index.js").History} history
+ * @param {History} history
  * @param {any[] | undefined} resume
  * @param {Array<[string, string]>} decided
  * @returns {Array<Parameters<typeof callEvents>[0]>}
@@ -111,7 +112,7 @@ function editedCalls({ messages, interrupts }, resume, decided) {
 
 /**
  * withAskedIds gives the decided calls the ids by which `chat` finds their answers. They swap ids with the older calls.
- * @param {import("../../index.js").History["messages"]} messages
+ * @param {History["messages"]} messages
  * @param {Array<[string, string]>} decided
  */
 function withAskedIds(messages, decided) {
@@ -137,10 +138,10 @@ class Loop {
   #error;
 
   /**
-   * @param {import("../steps/scope.js").Scope} scope
+   * @param {Scope} scope
    * @param {LoopSteps} steps
    * @param {boolean} takenOver
-   * @param {Record<string, any>} options
+   * @param {Json} options
    * @param {string[]} noRepeat
    */
   constructor(scope, steps, takenOver, options, noRepeat) {
@@ -156,7 +157,7 @@ class Loop {
   /**
    * restrict says who may approve calls. `chat` also takes approvals from messages, and a page can write those.
    * @param {"write" | undefined} needs
-   * @param {import("../../index.js").History["interrupts"]} interrupts
+   * @param {History["interrupts"]} interrupts
    * @param {string} runId
    */
   restrict(needs, interrupts, runId) {

@@ -1,9 +1,7 @@
 // What the transcript lacks of an answer, so that later runs give the model the messages that `chat` has made of it.
+/** @import { Json } from "../types.js" */
 
-/**
- * @typedef {Record<string, any>} Json
- * @typedef {{ type: "thinking" | "text" | "tool-call", of: string, length?: number }} Block `of` is a message of the transcript
- */
+/** @typedef {{ type: "thinking" | "text" | "tool-call", of: string, length?: number }} Block `of` is a message of the transcript */
 
 /** The member of the metadata of an answer's text, or of its first call. */
 const member = "runlog.answer";

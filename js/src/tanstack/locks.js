@@ -1,5 +1,6 @@
 import { RunlogError, fallback, hasCode } from "../error.js";
 import { drop } from "../holding/leases.js";
+/** @import { Client } from "../types.js" */
 
 /** TanStack claims a run with a lock of this name before it writes the run. */
 const claimOf = "run-driver:";
@@ -7,7 +8,7 @@ const claimOf = "run-driver:";
 /**
  * lockStore gives locks that one holder in the cluster has at a time. The lock that claims a run is the run's lease. So
  * nobody can claim a run while its host is alive.
- * @param {import("../client/client.js").Client} log
+ * @param {Client} log
  * @param {string} prefix
  */
 export function lockStore(log, prefix) {
@@ -35,7 +36,7 @@ export function lockStore(log, prefix) {
 
 /**
  * claim waits until this process has the run. It returns null if there is no open run.
- * @param {import("../client/client.js").Client} log
+ * @param {Client} log
  * @param {string} runId
  */
 async function claim(log, runId) {
@@ -50,7 +51,7 @@ async function claim(log, runId) {
 
 /**
  * @template T
- * @param {import("../client/client.js").Client} log
+ * @param {Client} log
  * @param {string} key
  * @param {(signal: AbortSignal) => Promise<T>} work
  * @returns {Promise<T>}
@@ -79,7 +80,7 @@ class Lock {
   #until = 0;
 
   /**
-   * @param {import("../client/client.js").Client} log
+   * @param {Client} log
    * @param {string} key
    */
   constructor(log, key) {

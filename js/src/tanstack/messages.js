@@ -1,6 +1,7 @@
 import { Cache } from "../platform/cache.js";
 import { lastRun, merge, unsavedMessages } from "./unsaved.js";
 import { Values, nameOf } from "./values.js";
+/** @import { Client, RunInfo } from "../types.js" */
 
 /**
  * @typedef {Object} Save
@@ -13,7 +14,7 @@ import { Values, nameOf } from "./values.js";
 /**
  * messageStore keeps the saves of a thread. Each save has only what has changed. When most of what was saved is outdated,
  * a save has all messages again, and reading begins there.
- * @param {import("../client/client.js").Client} log
+ * @param {Client} log
  * @param {string} prefix
  */
 export function messageStore(log, prefix) {
@@ -85,7 +86,7 @@ export function messageStore(log, prefix) {
 /**
  * isReplaced says whether a save takes the place of what a run has said. After a stop or a loss, each save does. A user can
  * also remove messages before the run has ended. But the last save of a host that is being stopped may lack its half answer.
- * @param {import("../../index.js").RunInfo} run
+ * @param {RunInfo} run
  * @param {number} count how many messages are saved
  * @param {number} before how many there were
  */

@@ -8,9 +8,9 @@ import { countsOf } from "../sources/usage.js";
 import { StepFailed } from "../steps/errors.js";
 import { callNamer, withNumberedCalls } from "./call-ids.js";
 import { Layout } from "./layout.js";
+/** @import { Attempt } from "../types.js" */
 
 /**
- * @typedef {import("../steps/attempt.js").Attempt} Attempt
  * @typedef {Object} OpenStep a step whose function waits. Its methods end the function, and resolve when the record is stored
  * @property {Attempt} attempt
  * @property {(chunks: any[]) => Promise<unknown>} end

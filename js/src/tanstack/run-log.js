@@ -3,11 +3,7 @@ import { drop, holdOf } from "../holding/leases.js";
 import { write } from "../holding/written.js";
 import { pause } from "../platform/pause.js";
 import { withAllUsage } from "../sources/usage.js";
-
-/**
- * @typedef {import("../holding/hold.js").Hold} Hold
- * @typedef {import("../client/client.js").Client} Log
- */
+/** @import { Client, Hold } from "../types.js" */
 
 /** Several logs of one run in one process write through one writer. @type {WeakMap<Hold, Writer>} */
 const writers = new WeakMap();
@@ -17,7 +13,7 @@ const beginsWithinMs = 5000;
 
 /**
  * runLog is the log of one run, as TanStack's transports use it.
- * @param {Log} log
+ * @param {Client} log
  * @param {string | Request} run
  * @param {{ attach?: boolean, offset?: string }} options
  */
@@ -118,7 +114,7 @@ class Writer {
   #unstored = 0;
 
   /**
-   * @param {Log} log
+   * @param {Client} log
    * @param {Hold} hold
    */
   constructor(log, hold) {

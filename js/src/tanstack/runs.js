@@ -3,8 +3,7 @@ import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
 import { drop, holdOf } from "../holding/leases.js";
 import { write } from "../holding/written.js";
-
-/** @typedef {import("../../index.js").RunInfo} RunInfo */
+/** @import { Client, Hold, RunInfo } from "../types.js" */
 
 /**
  * TanStack's record of a run is in the run's metadata: each field as JSON text, because metadata is merged and a field
@@ -40,7 +39,7 @@ function recordOf(run) {
 
 /**
  * runStore keeps TanStack's records of runs in the runs themselves.
- * @param {import("../client/client.js").Client} log
+ * @param {Client} log
  */
 export function runStore(log) {
   const tenant = log._tenant;
@@ -68,7 +67,7 @@ export function runStore(log) {
 
   /**
    * end ends a run in the log that only has a record, so that the cluster does not take its host for lost.
-   * @param {import("../holding/hold.js").Hold} hold
+   * @param {Hold} hold
    * @param {any} record
    */
   async function end(hold, { status, error }) {

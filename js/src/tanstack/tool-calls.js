@@ -2,6 +2,7 @@ import { Context } from "../context/context.js";
 import { interruptedResult } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
+/** @import { Attempt, Json, Scope } from "../types.js" */
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */
 const discovery = "__lazy__tool__discovery__";
@@ -32,9 +33,9 @@ export class ToolCalls {
   context = new Context();
 
   /**
-   * @param {import("../steps/scope.js").Scope} scope
+   * @param {Scope} scope
    * @param {import("../steps/loop-steps.js").LoopSteps} steps
-   * @param {Record<string, any>} options of `chat`
+   * @param {Json} options of `chat`
    * @param {string[]} noRepeat
    */
   constructor(scope, steps, { tools = [], middleware = [], context, repairToolInput }, noRepeat) {
@@ -87,7 +88,7 @@ export class ToolCalls {
     const settings = { repeat: !this.#noRepeat.includes(tool.name), timeoutMs, endsWith: context.abortSignal ?? signal, watch: { context: this.context, tool: tool.name } };
     /** @type {Record<string, unknown> | undefined} */
     let metadata;
-    const run = async (/** @type {import("../steps/attempt.js").Attempt} */ { step }) => {
+    const run = async (/** @type {Attempt} */ { step }) => {
       this.worked = true;
       const setResultMetadata = (/** @type {object} */ more) => void (metadata = { ...metadata, ...more });
       try {

@@ -1,12 +1,13 @@
 import { asSent, readThread } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
 import { withJsonArguments } from "./chunks.js";
+/** @import { Client, RunInfo } from "../types.js" */
 
 /**
  * lastRun returns the newest run of a thread that has had its turn, with the ids of the cluster.
- * @param {import("../client/client.js").Client} log
+ * @param {Client} log
  * @param {string} threadId
- * @returns {Promise<import("../../index.js").RunInfo | undefined>}
+ * @returns {Promise<RunInfo | undefined>}
  */
 export async function lastRun(log, threadId) {
   return (await readThread(log._nodes, log._tenant.inCluster(threadId))).runs[0];
@@ -15,8 +16,8 @@ export async function lastRun(log, threadId) {
 /**
  * unsavedMessages returns what the log has of a run that was stopped, or that ended without its host. The chat has not
  * saved these messages. It saves the messages of the user before the run begins.
- * @param {import("../client/client.js").Client} log
- * @param {import("../../index.js").RunInfo} run
+ * @param {Client} log
+ * @param {RunInfo} run
  * @returns {Promise<any[]>} in TanStack's form
  */
 export async function unsavedMessages(log, { runId, status }) {

@@ -1,9 +1,9 @@
 import { pause } from "../platform/pause.js";
 import { longestSkipMs } from "./cluster.js";
 import { reportOf } from "./report.js";
+/** @import { Trial } from "./trial.js" */
 
 /**
- * @typedef {import("./trial.js").Trial} Trial
  * @typedef {{ report: import("./report.js").Report, obstacle?: undefined } | { obstacle: string }} Ending `obstacle` says why the run does not end
  * @typedef {{ leftMs: number, resolve: (ending: Ending | Promise<Ending>) => void }} Running
  */

@@ -4,11 +4,9 @@ import { Bench } from "./bench.js";
 import { testCluster } from "./cluster.js";
 import { differenceOf, keysIn } from "./difference.js";
 import { Trial } from "./trial.js";
+/** @import { Point } from "./host.js" */
 
-/**
- * @typedef {import("./host.js").Point} Point
- * @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./report.js").Report }>} Run runs a trial to its end
- */
+/** @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./report.js").Report }>} Run runs a trial to its end */
 
 const optionNames = ["input", "answer", "agents", "concurrency", "timeoutMs"];
 const scriptAdvice = "The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes.";

@@ -1,11 +1,8 @@
 // The first difference between two trials, in plain words.
 import { isDeepStrictEqual } from "node:util";
+/** @import { Report, RunReport } from "./report.js" */
 
-/**
- * @typedef {import("./report.js").Report} Report
- * @typedef {import("./report.js").RunReport} RunReport
- * @typedef {{ text: string, advice?: string }} Difference
- */
+/** @typedef {{ text: string, advice?: string }} Difference */
 
 /** A longer value is cut in a message. */
 const maxChars = 300;

@@ -1,12 +1,14 @@
 import { currentMarks, scopeAt } from "../runtime/current.js";
 import { Line } from "./line.js";
+/** @import { Scope, Task } from "../types.js" */
+/** @import { Host } from "./host.js" */
 
 /**
  * @typedef {Object} Reported one call of `effect`
  * @property {string} name
  * @property {string | undefined} key
- * @property {import("./host.js").Host} host
- * @property {import("../steps/scope.js").Scope | undefined} scope
+ * @property {Host} host
+ * @property {Scope | undefined} scope
  * @property {Line} line
  */
 
@@ -16,7 +18,7 @@ export class Effects {
   #all = [];
 
   /**
-   * @param {import("./host.js").Host} host
+   * @param {Host} host
    * @param {unknown} name
    * @param {unknown} key
    */
@@ -75,7 +77,7 @@ const stepOf = ({ scope }) => scope?.outer?.name;
 /**
  * isInside reports whether a scope is the function of a step, or is inside that function.
  * @param {Reported["scope"]} scope
- * @param {import("../steps/performer.js").Task} task
+ * @param {Task} task
  * @returns {boolean}
  */
 function isInside(scope, task) {

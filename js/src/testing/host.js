@@ -1,6 +1,7 @@
 import { holdOf } from "../holding/leases.js";
 import { stepsMember } from "../steps/scope.js";
 import { Probe } from "./probe.js";
+/** @import { RecordContext, Task } from "../types.js" */
 
 /** @typedef {import("./probe.js").Point & { agent?: string }} Point `agent` is the name of a child */
 
@@ -11,7 +12,7 @@ export class Host {
   #death = new AbortController();
   /** By the ids of their runs. @type {Map<string, Probe>} */
   probes = new Map();
-  /** The steps with `repeat: false` that were open at the death. @type {import("../steps/performer.js").Task[]} */
+  /** The steps with `repeat: false` that were open at the death. @type {Task[]} */
   interrupted = [];
 
   /**
@@ -30,7 +31,7 @@ export class Host {
 
   /**
    * take makes a run one of this host. Call it before the agent.
-   * @param {import("../../index.js").RecordContext} run
+   * @param {RecordContext} run
    * @param {string} holder of the client that has the run
    * @param {string} [agent]
    */

@@ -2,9 +2,9 @@ import { RunlogError } from "../error.js";
 import { unlessAborted } from "../platform/pause.js";
 import { StepFailed } from "../steps/errors.js";
 import { Line } from "./line.js";
+/** @import { Attempt, Hold, Steps, Task } from "../types.js" */
 
 /**
- * @typedef {import("../steps/performer.js").Task} Task
  * @typedef {Object} Point where a host can die
  * @property {"before" | "text" | "after" | "stored" | "waits" | "end"} kind `before` and `after` are about the function of a step
  * @property {string} step the numbered name. It is empty at the end of a run
@@ -28,8 +28,8 @@ export class Probe {
   keys = [];
 
   /**
-   * @param {import("../holding/hold.js").Hold} hold
-   * @param {import("../steps/steps.js").Steps} steps
+   * @param {Hold} hold
+   * @param {Steps} steps
    * @param {(point: Point) => void} reached may call `crash`
    */
   constructor(hold, steps, reached) {
@@ -77,7 +77,7 @@ export class Probe {
   /**
    * attempt follows one call of the function of a step.
    * @param {Task} task
-   * @param {import("../steps/attempt.js").Attempt} attempt
+   * @param {Attempt} attempt
    * @param {() => Promise<unknown>} work
    */
   async attempt(task, attempt, work) {

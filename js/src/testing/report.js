@@ -1,6 +1,8 @@
 // What a trial has left behind, without the ids that are new in each trial.
 import { runPath } from "../cluster/nodes.js";
 import { textOf } from "../steps/errors.js";
+/** @import { Json, RunInfo } from "../types.js" */
+/** @import { Trial } from "./trial.js" */
 
 /**
  * @typedef {Object} RunReport
@@ -24,15 +26,15 @@ import { textOf } from "../steps/errors.js";
 const shortestId = 8;
 
 /**
- * @param {import("./trial.js").Trial} trial
- * @param {import("../../index.js").RunInfo[]} runs the oldest first
+ * @param {Trial} trial
+ * @param {RunInfo[]} runs the oldest first
  * @returns {Promise<Report>}
  */
 export async function reportOf(trial, runs) {
   const { log, hosts, seen, effects } = trial;
   const read = await Promise.all(runs.map(async (listed) => {
     const run = (listed.status === "failed" && (await log.run(listed.runId))) || listed; // a list lacks the errors
-    /** @type {{ messages: Array<Record<string, any>> }} */
+    /** @type {{ messages: Json[] }} */
     const { messages } = await log._nodes.json(runPath(run.runId, "/transcript?consistency=linearizable"));
     const asked = run.status === "waiting" ? (await log.thread(run.threadId)).interrupts.filter(({ runId }) => runId === run.runId) : [];
     return { run, messages, asked, result: run.status === "completed" ? await seen.get(run.runId)?.result?.() : undefined };
@@ -62,9 +64,9 @@ export async function reportOf(trial, runs) {
 
 /**
  * nameOf returns a name that a run has in each trial.
- * @param {import("./trial.js").Trial} trial
- * @param {import("../../index.js").RunInfo} run
- * @param {import("../../index.js").RunInfo[]} runs
+ * @param {Trial} trial
+ * @param {RunInfo} run
+ * @param {RunInfo[]} runs
  */
 function nameOf(trial, run, runs) {
   const thread = runs.filter(({ threadId }) => threadId === run.threadId), answers = thread.indexOf(run);
@@ -77,7 +79,7 @@ function nameOf(trial, run, runs) {
 
 /**
  * shown returns what a reader sees of a message. Frameworks put ids and times into its metadata.
- * @param {Record<string, any>} message
+ * @param {Json} message
  * @param {Map<string, unknown>} calls
  */
 function shown({ role, name, content, error, toolCalls, toolCallId, metadata }, calls) {

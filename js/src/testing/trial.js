@@ -7,12 +7,12 @@ import { textOf } from "../steps/errors.js";
 import { stepsMember } from "../steps/scope.js";
 import { Effects } from "./effects.js";
 import { Host } from "./host.js";
+/** @import { Agent, CrashTestOptions, Effect, Question } from "../../testing.js" */
+/** @import { Client, RunInfo, ServeContext, Steps } from "../types.js" */
+/** @import { Point } from "./host.js" */
 
 /**
- * @typedef {import("./host.js").Point} Point
- * @typedef {import("../../index.js").RunInfo} RunInfo
- * @typedef {import("../../testing.js").Agent} Agent
- * @typedef {import("../../testing.js").CrashTestOptions & { create: (effect: import("../../testing.js").Effect) => Agent | Promise<Agent> }} Subject
+ * @typedef {CrashTestOptions & { create: (effect: Effect) => Agent | Promise<Agent> }} Subject
  * @typedef {Object} Rest nothing happens in a trial before some time has passed
  * @property {number} dueAt on the clock of `performance.now`, until the next skip. It is Infinity if nothing will happen
  * @property {boolean} hasRace whether something else is due later. If not, a skip beyond `dueAt` changes nothing
@@ -59,7 +59,7 @@ export class Trial {
   constructor(url, subject, diesAt = () => false) {
     this.#subject = subject;
     this.#diesAt = diesAt;
-    this.log = /** @type {import("../client/client.js").Client} */ (/** @type {unknown} */ (new Runlog(url, { leaseMs: 600_000, takeoverMs: 600_000 })));
+    this.log = /** @type {Client} */ (/** @type {unknown} */ (new Runlog(url, { leaseMs: 600_000, takeoverMs: 600_000 })));
     /** What the ids of all its runs and threads begin with. */
     this.prefix = `${crypto.randomUUID().slice(0, 8)}:`;
     this.threadId = `${this.prefix}thread`;
@@ -165,7 +165,7 @@ export class Trial {
     }, this.#began);
     this.hosts.push(host);
     host.signal.addEventListener("abort", () => (this.#living = undefined));
-    /** @type {import("../../testing.js").Effect} */
+    /** @type {Effect} */
     const effect = (name, key) => {
       const caller = current.getStore() ?? { trial: this, host };
       caller.trial.effects.add(caller.host, name, key);
@@ -183,7 +183,7 @@ export class Trial {
   }
 
   /**
-   * @param {import("../../index.js").ServeContext} run
+   * @param {ServeContext} run
    * @param {string | undefined} name
    */
   async #work(run, name) {
@@ -194,7 +194,7 @@ export class Trial {
     this.seen.set(run.runId, seen);
     const result = await current.run({ trial: this, host }, /** @type {Agent} */ (agents.get(name)), run);
     if (typeof result === "function" && name !== undefined) this.#broken ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
-    /** @type {import("../steps/steps.js").Steps} */
+    /** @type {Steps} */
     const steps = /** @type {any} */ (run)[stepsMember];
     if (!host.signal.aborted && (steps.used || !isSource(result))) seen.result = () => steps.answerOf(result).catch(() => inspect(result, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true }));
     return result;
@@ -212,7 +212,7 @@ export class Trial {
       const resume = [];
       for await (const asked of this.log.interrupts({ threadId })) {
         if (asked.runId !== runId) continue;
-        const question = /** @type {import("../../testing.js").Question} */ ({ ...asked, ...asked.interrupt });
+        const question = /** @type {Question} */ ({ ...asked, ...asked.interrupt });
         resume.push({ interruptId: asked.interruptId, status: "resolved", payload: await answer?.(question) });
       }
       if (resume.length > 0) await this.log.ask({ resume }, { threadId, agent, runId: `${this.prefix}answer-${this.#answered.size}` });

@@ -1,0 +1,45 @@
+// The types that many modules use. `Usage` is that of records, not the public one.
+import type { Agent, CallOptions, DeferOptions, Recording, RecordOptions, Runlog, Step, StepOptions, StepRunner } from "../index.js";
+import type { Level } from "./cluster/level.js";
+import type { Nodes } from "./cluster/nodes.js";
+import type { Tenant } from "./cluster/tenant.js";
+import type { Hold } from "./holding/hold.js";
+import type { Leases } from "./holding/leases.js";
+import type { Steps } from "./steps/steps.js";
+
+export type * from "../index.js";
+export type { Hold, Level, Nodes, Steps, Tenant };
+export type { Branch, Position, Thread } from "./cluster/history.js";
+export type { Kind, Metadata } from "./events.js";
+export type { Clock } from "./holding/clock.js";
+export type { Format, Piece } from "./models/format.js";
+export type { ModelRequest } from "./models/request.js";
+export type { Note, Usage } from "./records/ending.js";
+export type { Finished } from "./records/past.js";
+export type { Attempt } from "./steps/attempt.js";
+export type { Outbox } from "./steps/outbox.js";
+export type { Task } from "./steps/performer.js";
+export type { Scope } from "./steps/scope.js";
+
+export type Json = Record<string, any>;
+
+/** An agent, or its name. */
+export type Named = string | Agent;
+
+/** A StepRunner without the overloads that only compute types. */
+export interface PlainRunner extends Omit<StepRunner, "step" | "tool" | "call" | "defer"> {
+  step(name: string, fn: (step: Step) => unknown, options?: StepOptions): Promise<any>;
+  tool(callId: string, fn: (step: Step) => unknown, options?: StepOptions): Promise<any>;
+  call(name: string, input?: object, options?: CallOptions<Named>): Promise<any>;
+  defer(name: string, input?: object, options?: DeferOptions<Named>): Promise<void>;
+}
+
+/** A client with the parts that the modules of this package share. */
+export interface Client extends Runlog {
+  readonly _nodes: Nodes;
+  readonly _tenant: Tenant;
+  readonly _level: Level;
+  /** Calls an agent for a run that this process has. `more` returns further members of its context. */
+  _start(hold: Hold, agent: (context: any) => unknown, options: RecordOptions, more?: (steps: Steps) => Promise<object>): Recording;
+  readonly _leases: Leases;
+}
