@@ -1,5 +1,5 @@
 import type { ChatTransport, ModelMessage, OutputInterface, StreamTextResult, ToolLoopAgent, ToolSet, UIMessage, streamText } from "ai";
-import type { AgentEvent, History, RecordContext, Step } from "./index.js";
+import type { AgentEvent, History, LoopOptions, RecordContext, Step } from "./index.js";
 import type { PageClient } from "./page.js";
 
 declare module "ai" {
@@ -14,22 +14,14 @@ type Messages = Array<Record<string, any>>;
 type Conversation = Messages | { messages: Messages; interrupts: History["interrupts"] };
 
 /** The options of the SDK without those that `invoke` rejects. `prompt` and `messages` are optional. */
-export type InvokeOptions<Options, Tools extends ToolSet> = Omit<Options, "prompt" | "messages" | "experimental_transform" | "experimental_steering"> & {
+export type InvokeOptions<Options, Tools extends ToolSet> = Omit<Options, "prompt" | "messages" | "experimental_transform" | "experimental_steering"> & LoopOptions & {
   prompt?: string | ModelMessage[];
   /** The default is the history of the run. */
   messages?: ModelMessage[];
   /** The tools that must not run again if a host was lost while they ran. */
   noRepeat?: Array<NoInfer<keyof Tools & string>>;
-  /** The `timeoutMs` of each tool. The model then reads that the tool has timed out. When a timeout or a signal ends the loop, its tools time out, too. */
-  toolTimeoutMs?: number;
-  /** Stores the instructions, the names of the tools and the settings of each model call, for credentials with `write`. Equal ones are stored once in a run. */
-  storeInstructions?: boolean;
   /** Reads the inbox before each model call. So the model gets the messages that the user sends during the answer. */
   steer?: boolean;
-  /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */
-  allowUntrustedInstructions?: boolean;
-  /** Only a credential with `write` on the thread can approve a call, and only with `resume`. It needs a cluster with level 9. */
-  approvalsNeed?: "write";
 };
 
 /**

@@ -91,7 +91,7 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
 
 /**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
- * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged` or `context_lost`, `callback_failed`.
+ * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged`, `context_lost` or `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -200,6 +200,18 @@ export interface StepOptions {
    */
   timeoutMs?: number;
 }
+
+/** The options that `invoke` has for each framework. */
+export type LoopOptions = {
+  /** The `timeoutMs` of each tool. The model then reads that the tool has timed out. When a timeout or a signal ends the loop, its tools time out, too. */
+  toolTimeoutMs?: number;
+  /** Stores the instructions, the names of the tools and the settings of each model call, for credentials with `write`. Equal ones are stored once in a run. */
+  storeInstructions?: boolean;
+  /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */
+  allowUntrustedInstructions?: boolean;
+  /** Only a credential with `write` on the thread can approve a call, and only with `resume`. It needs a cluster with level 9. */
+  approvalsNeed?: "write";
+};
 
 export interface CallOptions<Name = string> {
   /** Only a `serve` with this `agent` gets the child. By default, the child has no name. */

@@ -1,24 +1,16 @@
-import type { AgentEvent, Options, RecordContext, Runlog } from "./index.js";
+import type { AgentEvent, LoopOptions, Options, RecordContext, Runlog } from "./index.js";
 import type { PageClient } from "./page.js";
 
 // This package uses no types of TanStack's packages, so that it fits several versions of them.
 type Any = any;
 
 /** The options of `chat`. `invoke` sets `runId`, `threadId` and `stream`. */
-export interface InvokeOptions {
+export interface InvokeOptions extends LoopOptions {
   adapter: object;
   /** The default is the history of the run. */
   messages?: readonly Any[];
   /** The names of tools that must not run again if their host was lost in them. The model then reads that they were interrupted. */
   noRepeat?: readonly string[];
-  /** The `timeoutMs` of each tool. The model then reads that the tool has timed out. When a timeout or a signal ends the loop, its tools time out, too. */
-  toolTimeoutMs?: number;
-  /** Stores the instructions, the names of the tools and the settings of each model call, for credentials with `write`. Equal ones are stored once in a run. */
-  storeInstructions?: boolean;
-  /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */
-  allowUntrustedInstructions?: boolean;
-  /** Only a credential with `write` on the thread can approve a call, and only with `resume`. It needs a cluster with level 9. */
-  approvalsNeed?: "write";
   /** These two do not work with steps. */
   outputSchema?: never;
   subagents?: never;

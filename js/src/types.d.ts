@@ -10,6 +10,7 @@ import type { Steps } from "./steps/steps.js";
 export type * from "../index.js";
 export type { Hold, Level, Nodes, Steps, Tenant };
 export type { Branch, Position, Thread } from "./cluster/history.js";
+export type { Init } from "./cluster/nodes.js";
 export type { Kind, Metadata } from "./events.js";
 export type { Clock } from "./holding/clock.js";
 export type { Format, Piece } from "./models/format.js";
@@ -22,6 +23,7 @@ export type { Task } from "./steps/performer.js";
 export type { Scope } from "./steps/scope.js";
 
 export type Json = Record<string, any>;
+export type Timer = ReturnType<typeof setTimeout>;
 
 /** An agent, or its name. */
 export type Named = string | Agent;

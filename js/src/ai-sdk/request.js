@@ -9,7 +9,8 @@ import { digest } from "../platform/digest.js";
 import { fromQuestion, resultOf } from "./from-ui.js";
 import { Rewrite } from "./rewrite.js";
 import { answerId, sameCall } from "./ui-messages.js";
-/** @import { AskOptions, Branch, Client, Nodes, RunInfo } from "../types.js" */
+
+/** @import { AskOptions, Branch, Client, Init, Nodes, RunInfo } from "../types.js" */
 
 /**
  * @typedef {Object} ChatRequest
@@ -133,7 +134,7 @@ async function sendDecisions(log, request) {
  * @param {Nodes} nodes
  * @param {string} runId
  * @param {number} offset
- * @param {import("../cluster/history.js").Init} [init]
+ * @param {Init} [init]
  */
 export async function eventAt(nodes, runId, offset, init) {
   const { events } = await nodes.json(runPath(runId, `/events?from=${offset}&limit=1&consistency=linearizable`), init);

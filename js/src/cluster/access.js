@@ -1,11 +1,12 @@
 import { RunlogError, fallback, hasCode } from "../error.js";
 import { warnOnce } from "../warnings.js";
-/** @import { Grant, Nodes } from "../types.js" */
+
+/** @import { Grant, Init, Nodes } from "../types.js" */
 
 /**
  * grantsOf returns what the client's credential allows. It returns nothing if the cluster serves everybody.
  * @param {Nodes} nodes
- * @param {{ signal?: AbortSignal, patienceMs?: number }} init
+ * @param {Init} init
  * @returns {Promise<Grant[] | undefined>}
  */
 export async function grantsOf(nodes, init) {

@@ -4,13 +4,13 @@ import { RunlogError, hasCode } from "../error.js";
 import { isStepRecord } from "../events.js";
 import { copiesOf } from "./copies.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
-/** @import { History, Hold, Json, Nodes, RunInfo, ThreadInfo } from "../types.js" */
+
+/** @import { History, Hold, Init, Json, Nodes, RunInfo, ThreadInfo } from "../types.js" */
 
 /**
  * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has the
  *   newest run that has had its turn. Newer runs are queued, were removed from the queue, or were taken by that run
  * @typedef {History & { runIds: string[] }} Branch `runIds` begins with the oldest run
- * @typedef {{ signal?: AbortSignal, patienceMs?: number }} Init
  * @typedef {{ runId: string, at: number }} Position in the log of a run
  */
 

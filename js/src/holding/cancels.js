@@ -1,5 +1,6 @@
 import { cancelled, isRepeated } from "./hold.js";
-/** @import { Hold, Nodes } from "../types.js" */
+
+/** @import { Hold, Nodes, Timer } from "../types.js" */
 
 /** A run that ends within this time costs no request. */
 const delayMs = 50;
@@ -17,7 +18,7 @@ export class Cancels {
   #holds = new Map();
   /** The runs that the cluster has named. It would name them again at once. @type {Map<string, { epoch: number, until: number }>} */
   #known = new Map();
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  /** @type {Timer | undefined} */
   #timer;
   /** @type {AbortController | undefined} */
   #request;

@@ -3,32 +3,22 @@ import { claimsLevel } from "../cluster/level.js";
 import { hasCode } from "../error.js";
 import { pause } from "../platform/pause.js";
 import { Clock } from "./clock.js";
-/** @import { Creator, Json, Level, Nodes, ServeContext } from "../types.js" */
+
+/** @import { Init, Json, Level, Nodes, RunDetails } from "../types.js" */
 
 /**
- * @typedef {Object} Claimed a run whose lease a claim has given to this process
- * @property {string} runId
- * @property {string} threadId
- * @property {number} epoch
- * @property {number} tail
- * @property {number} takeoverMs
+ * @typedef {Pick<RunDetails, "runId" | "threadId" | "epoch" | "tail" | "takeoverMs"> & Partial<RunDetails> & Granted} Claimed a run whose
+ * lease a claim has given to this process
+ * @typedef {Object} Granted
  * @property {Clock} clock
  * @property {string} instance names the call of `serve`
  * @property {number} askedAt the lease has not begun before this time of `performance.now`
  * @property {number} [stayMs] how long the host may keep the run while it only waits for children
  * @property {unknown[]} [records] empty, if the host has nothing to read
  * @property {unknown[]} [earlier] the same
- * @property {string} [callerRunId]
- * @property {ServeContext["callerStatus"]} [callerStatus]
- * @property {string} [retryOf]
- * @property {string} [firstRunId]
- * @property {Creator} [createdBy]
- * @property {object} [limit]
- * @property {number} [scheduledAt]
  * @property {Json} [input] absent if the answer would have been too large or too slow
  * @property {Json[]} [messages] the same, and if they are long
  * @property {Json} [metadata] the same. An older node never sends it
- * @property {string} [agent]
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted
  */
 
@@ -148,7 +138,7 @@ export class Claims {
    * @param {string} key
    * @param {number} max
    * @param {number} waitMs
-   * @param {import("../cluster/nodes.js").Init} init
+   * @param {Init} init
    * @returns {Promise<Claimed[]>}
    */
   async #send(key, max, waitMs, init) {

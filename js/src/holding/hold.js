@@ -6,7 +6,8 @@ import { sharedController } from "../platform/signals.js";
 import { Alignment } from "../sources/alignment.js";
 import { Clock } from "./clock.js";
 import { batches } from "./written.js";
-/** @import { Nodes, RunInfo } from "../types.js" */
+
+/** @import { Init, Nodes, RunInfo } from "../types.js" */
 
 /**
  * @typedef {Object} Claim what a host knows about a run that a claim has given
@@ -45,6 +46,34 @@ export class Hold {
   #alignment;
   /** @type {Promise<unknown> | undefined} */
   #farewell;
+  /** What the run waits for after its release. @type {Wake | undefined} */
+  wake;
+  /**
+   * What this process does with the run. `claimed`: a lock protects it, and whoever has the lock may write.
+   * @type {"idle" | "claimed" | "written"}
+   */
+  use = "idle";
+  /**
+   * The client that renews the lease.
+   * @type {unknown}
+   */
+  keeper;
+  /** Whether several clients of this process use the run. */
+  shared = false;
+  /** Whether this process has given the run up, or ended it. */
+  over = false;
+  /** Whether the end of a serverless invocation has stopped the work. */
+  isCutOff = false;
+  /** Returns the events to store before the run is released. @type {(() => string[]) | undefined} */
+  onRelease;
+  /** Is called when the client begins to drain. @type {(() => void) | undefined} */
+  onDrain;
+  /** The waits of the run's steps. @type {import("../steps/waits.js").Waits | undefined} */
+  waits;
+  /** Set if this host only tries its code. @type {Test | undefined} */
+  test;
+  /** Lets a crash test end this host. @type {import("../testing/probe.js").Probe | undefined} */
+  probe;
 
   /**
    * @param {Nodes} nodes
@@ -77,36 +106,8 @@ export class Hold {
     this.served = run.claim !== undefined;
     this.claim = run.claim;
     this.clock = run.claim?.clock ?? new Clock();
-    /** What the run waits for after its release. @type {Wake | undefined} */
-    this.wake = undefined;
     /** Whether the run has events of an earlier host. */
     this.takenOver = run.tail > 0;
-    /**
-     * What this process does with the run. `claimed`: a lock protects it, and whoever has the lock may write.
-     * @type {"idle" | "claimed" | "written"}
-     */
-    this.use = "idle";
-    /**
-     * The client that renews the lease.
-     * @type {unknown}
-     */
-    this.keeper = undefined;
-    /** Whether several clients of this process use the run. */
-    this.shared = false;
-    /** Whether this process has given the run up, or ended it. */
-    this.over = false;
-    /** Whether the end of a serverless invocation has stopped the work. */
-    this.isCutOff = false;
-    /** Returns the events to store before the run is released. @type {(() => string[]) | undefined} */
-    this.onRelease = undefined;
-    /** Is called when the client begins to drain. @type {(() => void) | undefined} */
-    this.onDrain = undefined;
-    /** The waits of the run's steps. @type {import("../steps/waits.js").Waits | undefined} */
-    this.waits = undefined;
-    /** Set if this host only tries its code. @type {Test | undefined} */
-    this.test = undefined;
-    /** Lets a crash test end this host. @type {import("../testing/probe.js").Probe | undefined} */
-    this.probe = undefined;
   }
 
   /** The signal aborts when the work on this run must stop. Its reason is a RunlogError. */
@@ -207,7 +208,7 @@ export class Hold {
   /**
    * request sends a request that only the holder of the run may send. Unless the caller can handle its failure, it stops the work.
    * @param {string} below the path below the run
-   * @param {import("../cluster/nodes.js").Init & { json?: unknown }} [init]
+   * @param {Init & { json?: unknown }} [init]
    */
   async request(below, { signal = this.signal, ...init } = {}) {
     try {

@@ -3,7 +3,8 @@ import { RunlogError } from "../error.js";
 import { Cancels } from "./cancels.js";
 import { cancelled } from "./hold.js";
 import { Skips } from "./skips.js";
-/** @import { Hold, Nodes } from "../types.js" */
+
+/** @import { Hold, Nodes, Timer } from "../types.js" */
 
 /** Whether timers and requests end with the incoming request that has made them. Runs of different requests then can share none. */
 export const isBoundToRequests = () => globalThis.navigator?.userAgent === "Cloudflare-Workers";
@@ -14,7 +15,7 @@ export class Upkeep {
   #keeper;
   #cancels;
   #skips;
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  /** @type {Timer | undefined} */
   #timer;
   #due = 0; // when the timer fires
 

@@ -12,7 +12,8 @@ import { checkCount, wrong } from "../options/checks.js";
 import { pause } from "../platform/pause.js";
 import { abortWith, sharedController } from "../platform/signals.js";
 import { textOf } from "../steps/errors.js";
-/** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps } from "../types.js" */
+
+/** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
 
 /** @typedef {Checked["diverged"][number]} Diverged */
 
@@ -91,7 +92,7 @@ async function replay(log, agent, run, signal, onCall) {
   const hold = new Reading(nodes, { ...run, createdBy });
   /** Set when the agent is called. @type {Steps | undefined} */
   let called;
-  /** @type {ReturnType<typeof setInterval> | undefined} */
+  /** @type {Timer | undefined} */
   let timer;
   const { runId, done } = log._start(hold, agent, { signal }, async (steps) => {
     if (!steps.used) throw new RunlogError("released", "the run has no steps"); // an agent that returns events would begin its work

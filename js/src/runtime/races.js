@@ -1,6 +1,6 @@
 // Whether anybody still waits for an inbox without a signal. JavaScript does not tell the losers of a race, so the promises of steps
 // note who waits for them. This is partly a guess. It stays for the programs that rely on it: do not extend it.
-/** @import { Task } from "../types.js" */
+/** @import { Task, Timer } from "../types.js" */
 
 /**
  * @typedef {Object} Consumer one `then` or `await` of the promise of an inbox, or of one that stems from it
@@ -70,7 +70,7 @@ export class Audience {
    * @type {{ waits: Set<string>, later: Set<Task>, loops?: boolean, replaced?: boolean, idle?: boolean } | undefined}
    */
   #guess;
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  /** @type {Timer | undefined} */
   #timer;
   /** Whether a race has made the inbox its winner, before the messages are stored. */
   hasWon = false;

@@ -1,7 +1,8 @@
 import { RunlogError } from "../error.js";
 import { turn } from "../platform/pause.js";
 import { Count } from "./count.js";
-/** @import { Clock, Hold, Outbox, Task } from "../types.js" */
+
+/** @import { Clock, Hold, Outbox, Task, Timer } from "../types.js" */
 /** @import { Wait } from "./waits.js" */
 
 /** @typedef {Pick<Task, "name" | "repeat">} Work */
@@ -39,7 +40,7 @@ export class Activity {
   /** The number of steps that earlier hosts have called. */
   replayedSteps = 0;
   #planned = false;
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  /** @type {Timer | undefined} */
   #timer;
 
   /**

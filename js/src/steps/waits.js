@@ -1,6 +1,7 @@
 import { pause, turn } from "../platform/pause.js";
 import { Abandoned } from "./errors.js";
-/** @import { Clock, Hold, Task } from "../types.js" */
+
+/** @import { Clock, Hold, Task, Timer } from "../types.js" */
 /** @import { Child } from "./calls.js" */
 
 /**
@@ -32,7 +33,7 @@ export class Waits {
   #over = [];
   /** @type {Set<Promise<unknown>>} */
   #looks = new Set();
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  /** @type {Timer | undefined} */
   #timer;
   #timerAt = Infinity;
   /** Aborts when the request no longer names the right things. @type {AbortController | undefined} */

@@ -5,6 +5,7 @@ import { Values, nameOf } from "./values.js";
  * thread an interrupt and the interrupts of a run are.
  * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {string} prefix
+ * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["interrupts"]}
  */
 export function interruptStore(nodes, prefix) {
   const list = (/** @type {string[]} */ ...name) => new Values(nodes, nameOf(prefix, ...name));
@@ -49,22 +50,17 @@ export function interruptStore(nodes, prefix) {
 
   const pending = (/** @type {any[]} */ interrupts) => interrupts.filter(({ status }) => status === "pending");
   return {
-    /** @type {(record: any) => Promise<void>} */
     async create({ interruptId, ...created }) {
       const { runId, threadId } = created;
       await Promise.all([list("interrupt", interruptId).create([threadId]), list("interrupts-of-run", runId).create([threadId])]);
       await changesOf(threadId).add({ interruptId, created });
     },
-    /** @type {(interruptId: string, response?: unknown) => Promise<void>} */
     resolve: (interruptId, response) => settle(interruptId, { status: "resolved", response }),
-    /** @type {(interruptId: string) => Promise<void>} */
     cancel: (interruptId) => settle(interruptId, { status: "cancelled" }),
     get,
     list: ofThread,
-    /** @type {(threadId: string) => Promise<any[]>} */
     listPending: async (threadId) => pending(await ofThread(threadId)),
     listByRun: ofRun,
-    /** @type {(runId: string) => Promise<any[]>} */
     listPendingByRun: async (runId) => pending(await ofRun(runId)),
   };
 }

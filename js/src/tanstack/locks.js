@@ -1,6 +1,7 @@
 import { RunlogError, fallback, hasCode } from "../error.js";
 import { drop } from "../holding/leases.js";
-/** @import { Client } from "../types.js" */
+
+/** @import { Client, Timer } from "../types.js" */
 
 /** TanStack claims a run with a lock of this name before it writes the run. */
 const claimOf = "run-driver:";
@@ -10,15 +11,10 @@ const claimOf = "run-driver:";
  * nobody can claim a run while its host is alive.
  * @param {Client} log
  * @param {string} prefix
+ * @returns {import("../../tanstack.js").RunlogPersistence["locks"]}
  */
 export function lockStore(log, prefix) {
   return {
-    /**
-     * @template T
-     * @param {string} key
-     * @param {(signal: AbortSignal) => Promise<T>} work
-     * @returns {Promise<T>}
-     */
     async withLock(key, work) {
       const hold = key.startsWith(claimOf) ? await claim(log, key.slice(claimOf.length)) : null;
       if (!hold) return withNamedLock(log, prefix + key, work);
@@ -74,7 +70,7 @@ class Lock {
   #path;
   #holder;
   #lost = new AbortController();
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  /** @type {Timer | undefined} */
   #timer;
   #epoch = 0;
   #until = 0;

@@ -5,19 +5,17 @@ import { Values, nameOf } from "./values.js";
  * metadataStore keeps each value in a list of its own. The last one counts.
  * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {string} prefix
+ * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["metadata"]}
  */
 export function metadataStore(nodes, prefix) {
   const at = (/** @type {string} */ namespace, /** @type {string} */ key) => new Values(nodes, nameOf(prefix, "metadata", namespace, key));
   return {
-    /** @type {(namespace: string, key: string) => Promise<unknown>} */
     async get(namespace, key) {
       return (await at(namespace, key).last())?.value ?? null;
     },
-    /** @type {(namespace: string, key: string, value: unknown) => Promise<void>} */
     async set(namespace, key, value) {
       await at(namespace, key).add({ value });
     },
-    /** @type {(namespace: string, key: string) => Promise<void>} */
     async delete(namespace, key) {
       const values = at(namespace, key);
       try {

@@ -3,6 +3,7 @@ import { drop, holdOf } from "../holding/leases.js";
 import { write } from "../holding/written.js";
 import { pause } from "../platform/pause.js";
 import { withAllUsage } from "../sources/usage.js";
+
 /** @import { Client, Hold } from "../types.js" */
 
 /** Several logs of one run in one process write through one writer. @type {WeakMap<Hold, Writer>} */
@@ -16,6 +17,7 @@ const beginsWithinMs = 5000;
  * @param {Client} log
  * @param {string | Request} run
  * @param {{ attach?: boolean, offset?: string }} options
+ * @returns {ReturnType<import("../../tanstack.js").RunlogPersistence["durability"]>}
  */
 export function runLog(log, run, { attach = false, offset }) {
   const request = typeof run === "string" ? undefined : run;
@@ -42,7 +44,6 @@ export function runLog(log, run, { attach = false, offset }) {
   return {
     resumeFrom: () => from,
 
-    /** @type {(chunks: any[]) => Promise<string[]>} */
     async append(chunks) {
       if (!writer && chunks.every(isNotice)) { // the next chunks say to which thread the run belongs
         notices.push(...chunks);
@@ -59,11 +60,6 @@ export function runLog(log, run, { attach = false, offset }) {
       await (writer ?? (here && writers.get(here)))?.close();
     },
 
-    /**
-     * @param {string} after
-     * @param {AbortSignal} [signal]
-     * @returns {AsyncGenerator<{ offset: string, chunk: any }, void, void>}
-     */
     async *read(after, signal) {
       const start = Date.now();
       const last = after === "now" ? ((await log.run(runId))?.tail ?? 0) - 1 : Number(after.split("+")[0]);
@@ -83,7 +79,6 @@ export function runLog(log, run, { attach = false, offset }) {
     /**
      * snapshot is what a new host leaves out. A host that attaches leaves out nothing: its engine must see the whole run,
      * and `append` finds out what the log has already.
-     * @returns {Promise<{ offset: string, chunk: any }[]>}
      */
     async snapshot() {
       const chunks = [];

@@ -3,6 +3,7 @@ import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
 import { drop, holdOf } from "../holding/leases.js";
 import { write } from "../holding/written.js";
+
 /** @import { Client, Hold, RunInfo } from "../types.js" */
 
 /**
@@ -40,6 +41,7 @@ function recordOf(run) {
 /**
  * runStore keeps TanStack's records of runs in the runs themselves.
  * @param {Client} log
+ * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["runs"]}
  */
 export function runStore(log) {
   const tenant = log._tenant;
@@ -83,7 +85,6 @@ export function runStore(log) {
   }
 
   return {
-    /** @type {(input: any) => Promise<any>} */
     async createOrResume({ runId, threadId, status = "running", ...fields }) {
       const tanstack = stored({ status, ...fields });
       let run = await log.run(runId);
@@ -98,7 +99,6 @@ export function runStore(log) {
       return recordOf(run) ?? recordOf(await patch(runId, { tanstack }));
     },
 
-    /** @type {(runId: string, fields: any) => Promise<void>} */
     async update(runId, fields) {
       const run = await log.run(runId);
       if (!run) return;
@@ -118,15 +118,10 @@ export function runStore(log) {
       if (fields.cancelRequested) await log.cancel(runId);
     },
 
-    /** @type {(runId: string) => Promise<any>} */
     get: async (runId) => recordOf(await log.run(runId)),
-    /** @type {(threadId: string) => Promise<any[]>} */
     listByThread: (threadId) => list({ threadId }),
-    /** @type {(parentRunId: string) => Promise<any[]>} */
     listByParentRun: (parentRunId) => list({ parentRunId }),
-    /** @type {(options: { now: number, ttlMs: number }) => Promise<any[]>} */
     listReclaimable: async ({ now, ttlMs }) => running(await list({ status: "running" })).filter(({ detachedSince }) => detachedSince <= now - ttlMs),
-    /** @type {(threadId: string) => Promise<any>} */
     findActiveRun: async (threadId) => running(await list({ threadId, status: "running" })).at(-1) ?? null,
   };
 }
