@@ -21,6 +21,7 @@ export type { Attempt } from "./steps/attempt.js";
 export type { Outbox } from "./steps/outbox.js";
 export type { Task } from "./steps/performer.js";
 export type { Scope } from "./steps/scope.js";
+export type { Parts } from "./steps/steps.js";
 
 export type Json = Record<string, any>;
 export type Timer = ReturnType<typeof setTimeout>;

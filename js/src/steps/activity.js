@@ -2,7 +2,7 @@ import { RunlogError } from "../error.js";
 import { turn } from "../platform/pause.js";
 import { Count } from "./count.js";
 
-/** @import { Clock, Hold, Outbox, Task, Timer } from "../types.js" */
+/** @import { Hold, Outbox, Task, Timer } from "../types.js" */
 /** @import { Wait } from "./waits.js" */
 
 /** @typedef {Pick<Task, "name" | "repeat">} Work */
@@ -22,7 +22,6 @@ export class Activity {
   #outbox;
   #place;
   #draining;
-  #clock;
   /** The steps that were called, have no result, and are not in `waits`. @type {Set<Work>} */
   #busy = new Set();
   /** Those that have a stored result are only counted. */
@@ -48,10 +47,8 @@ export class Activity {
    * @param {Outbox} outbox
    * @param {import("./place.js").Place} place
    * @param {AbortSignal} draining
-   * @param {Clock} clock
    */
-  constructor(hold, outbox, place, draining, clock) {
-    this.#clock = clock;
+  constructor(hold, outbox, place, draining) {
     this.#hold = hold;
     this.#outbox = outbox;
     this.#place = place;
@@ -154,7 +151,7 @@ export class Activity {
     const waits = [...this.#waits.values()];
     const { claim } = this.#hold;
     const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
-    const isLong = until - this.#clock.now() > shortMs;
+    const isLong = until - this.#hold.clock.now() > shortMs;
     const { aborted: drains } = this.#draining, hasChildren = waits.some(({ call }) => call);
     const stayMs = hasChildren && !drains && this.replayedSteps > fewSteps ? (claim?.stayMs ?? 0) : 0;
     const settlesInMs = Math.max(this.#resultAt + afterResultMs, this.#progressAt + stayMs) - performance.now();
@@ -162,7 +159,7 @@ export class Activity {
     if (canSleep && settlesInMs <= 0 && (isLong || drains)) {
       const calls = waits.flatMap(({ call }) => call ?? []);
       return this.#release("the run waits", {
-        until: until === Infinity ? undefined : this.#clock.toLog(Math.ceil(Math.min(until, this.#clock.now() + longestMs))),
+        until: until === Infinity ? undefined : this.#hold.clock.toLog(Math.ceil(Math.min(until, this.#hold.clock.now() + longestMs))),
         message: waits.some(({ message }) => message) || undefined,
         calls: calls.length > 0 ? calls : undefined,
       });

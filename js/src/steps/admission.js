@@ -1,4 +1,5 @@
 import { onAbort } from "../platform/signals.js";
+
 /** @import { Hold, Task } from "../types.js" */
 
 /**
@@ -32,7 +33,12 @@ export class Admission {
    * @param {() => Promise<T>} work
    */
   async admit(task, work) {
-    if (this.#draining.aborted && !this.#isAwaited(task)) return this.#refuse(task);
+    if (this.#draining.aborted && !this.#isAwaited(task)) {
+      const { signal } = this.#hold;
+      signal.throwIfAborted();
+      this.#activity.refuse(task);
+      return (this.#refusal ??= new Promise((_, reject) => onAbort(signal, reject)));
+    }
     this.#running.add(task);
     try {
       return await work();
@@ -44,17 +50,5 @@ export class Admission {
   /** @param {Task} task */
   #isAwaited({ name, doubtful }) {
     return [...this.#running].some((other) => doubtful || other.pulled || name.startsWith(`${other.name}/`));
-  }
-
-  /**
-   * @param {Task} task
-   * @returns {Promise<never>}
-   */
-  #refuse(task) {
-    const { signal } = this.#hold;
-    signal.throwIfAborted();
-    this.#refusal ??= new Promise((_, reject) => onAbort(signal, reject));
-    this.#activity.refuse(task);
-    return this.#refusal;
   }
 }

@@ -3,6 +3,7 @@ import { flagOf, timeoutOf } from "../options/checks.js";
 import { abortWith, childController } from "../platform/signals.js";
 import { blame, causeIn, standInFor } from "../records/failure.js";
 import { StepFailed, textOf } from "./errors.js";
+
 /** @import { Attempt, Scope } from "../types.js" */
 
 /**
@@ -11,7 +12,6 @@ import { StepFailed, textOf } from "./errors.js";
  * go on. A new host must then fail at the same point, and not try the model again. A retry of the run does try.
  */
 export class LoopSteps {
-  #scope;
   /** What the error of that step begins with. */
   #mark;
   /** @type {Set<Promise<unknown>>} */
@@ -30,7 +30,7 @@ export class LoopSteps {
    * @param {{ toolTimeoutMs?: unknown, storeInstructions?: unknown }} options
    */
   constructor(scope, framework, { toolTimeoutMs, storeInstructions }) {
-    this.#scope = scope;
+    this.scope = scope;
     this.#mark = `${framework} has given up: `;
     this.toolTimeoutMs = timeoutOf("toolTimeoutMs", toolTimeoutMs);
     this.storesInstructions = flagOf("storeInstructions", storeInstructions);
@@ -78,8 +78,8 @@ export class LoopSteps {
    */
   async model(work, options) {
     if (this.#earlier) throw this.#earlier.error;
-    const name = this.#scope.nextName("model"), gaveUp = this.#storedError();
-    const outcome = this.#track(this.#scope.step("model", (attempt) => work((this.#asked = attempt)), options));
+    const name = this.scope.nextName("model"), gaveUp = this.#storedError();
+    const outcome = this.#track(this.scope.step("model", (attempt) => work((this.#asked = attempt)), options));
     if (!gaveUp) return outcome;
     await outcome.catch((error) => error instanceof StepFailed || Promise.reject(error));
     this.#earlier = { error: blame(gaveUp, name), isReplayed: true };
@@ -89,18 +89,18 @@ export class LoopSteps {
   /** @type {Scope["step"]} */
   step(name, work, options) {
     if (this.#isNew(name)) this.#endAsBefore();
-    return this.#track(this.#scope.step(name, work, options));
+    return this.#track(this.scope.step(name, work, options));
   }
 
   /** @type {Scope["tool"]} */
   tool(callId, work, options) {
     if (this.#isNew(`tool:${callId}`)) this.#endAsBefore();
-    return this.#track(this.#scope.tool(callId, work, options));
+    return this.#track(this.scope.tool(callId, work, options));
   }
 
   /** @param {string} name */
   #isNew(name) {
-    return this.#scope.past.attemptsOf(this.#scope.nextName(name)) === 0;
+    return this.scope.past.attemptsOf(this.scope.nextName(name)) === 0;
   }
 
   /**
@@ -125,7 +125,7 @@ export class LoopSteps {
 
   /** storedError returns the error of a loop that has given up in the place of the next model call. */
   #storedError() {
-    const { error, cause, stack, value } = this.#scope.past.recordOf(this.#scope.nextName("model")) ?? {};
+    const { error, cause, stack, value } = this.scope.past.recordOf(this.scope.nextName("model")) ?? {};
     // Older versions have stored the text as a value, and then as an error without a cause.
     const text = error?.startsWith(this.#mark) ? error.slice(this.#mark.length) : /** @type {any} */ (value)?.gaveUp;
     return typeof text === "string" ? standInFor(cause ?? causeIn(text), stack) : undefined;
@@ -136,7 +136,7 @@ export class LoopSteps {
    * @param {unknown} error
    */
   async #giveUp(error) {
-    const scope = this.#scope;
+    const { scope } = this;
     this.controller.abort(error);
     scope.throwIfStopped();
     await Promise.all(this.#running);

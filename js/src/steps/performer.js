@@ -3,9 +3,10 @@ import { RunlogError } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { outcomeOf, storeCopy, storeInterruption } from "../records/record.js";
 import { Abandoned } from "./errors.js";
+
 /** @import { EarlierStep } from "../records/earlier.js" */
-/** @import { Attempt, Finished, Hold, Outbox, Scope, Usage } from "../types.js" */
-/** @import { Awaited, Waiter } from "./waiter.js" */
+/** @import { Attempt, Finished, Parts, Scope, Usage } from "../types.js" */
+/** @import { Awaited } from "./waiter.js" */
 
 /**
  * @typedef {Object} Call one call of a step
@@ -41,17 +42,7 @@ import { Abandoned } from "./errors.js";
 export class Performer {
   #parts;
 
-  /**
-   * @param {Object} parts
-   * @param {Hold} parts.hold
-   * @param {import("../records/journal.js").Journal} parts.journal
-   * @param {Outbox} parts.outbox
-   * @param {AbortController} parts.path
-   * @param {import("./admission.js").Admission} parts.admission
-   * @param {import("./place.js").Place} parts.place
-   * @param {Waiter} parts.waiter
-   * @param {import("./runner.js").Runner} parts.runner
-   */
+  /** @param {Parts & { runner: import("./runner.js").Runner, waiter: import("./waiter.js").Waiter }} parts */
   constructor(parts) {
     this.#parts = parts;
   }

@@ -7,7 +7,8 @@ import { Attempt } from "./attempt.js";
 import { StepFailed, keepThrown, unstoredCode } from "./errors.js";
 import { delayOf, triesAgain } from "./retry.js";
 import { Scope } from "./scope.js";
-/** @import { Clock, Finished, Hold, Outbox, Steps, Task } from "../types.js" */
+
+/** @import { Finished, Parts, Task } from "../types.js" */
 
 /**
  * @typedef {Object} Try one attempt, with all that belongs to it
@@ -34,17 +35,7 @@ export class Runner {
   /** The attempts that run, or ran when the work was stopped. @type {Set<Attempt>} */
   unrecorded = new Set();
 
-  /**
-   * @param {Object} parts
-   * @param {Steps} parts.steps
-   * @param {Hold} parts.hold
-   * @param {Clock} parts.clock
-   * @param {import("../records/journal.js").Journal} parts.journal
-   * @param {Outbox} parts.outbox
-   * @param {import("./admission.js").Admission} parts.admission
-   * @param {import("./place.js").Place} parts.place
-   * @param {import("./waits.js").Waits} parts.waits
-   */
+  /** @param {Parts} parts */
   constructor(parts) {
     this.#parts = parts;
   }
@@ -55,7 +46,7 @@ export class Runner {
    * @param {import("./performer.js").Start} start
    */
   async perform(task, { past, origin, begin, key: keyOf }) {
-    const { name, scope, watch } = task, { admission, clock, journal, outbox } = this.#parts;
+    const { name, scope, watch } = task, { admission, hold: { clock }, journal, outbox } = this.#parts;
     const key = keyOf();
     let until = past.untilOf(name, clock);
     for (let attempt = past.attemptsOf(name) + 1, failures = past.failuresOf(name); ; attempt++, failures++, begin = {}) {
@@ -190,7 +181,7 @@ export class Runner {
    * @param {unknown} error
    */
   async #retry({ task, attempt, inner, timeout, failures }, error) {
-    const { clock, outbox } = this.#parts;
+    const { hold: { clock }, outbox } = this.#parts;
     const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
     timeout?.start(); // it also limits the steps that the attempt has left behind
     await inner.retract().finally(() => timeout?.stop());

@@ -36,7 +36,13 @@ import { checkReplay } from "./slow-replays.js";
 import { spentSoFar } from "./spent.js";
 import { Waiter } from "./waiter.js";
 import { Waits } from "./waits.js";
+
 /** @import { Finished, History, Hold, Json, Level, Nodes, PlainRunner, Position, RecordContext, Task, Tenant } from "../types.js" */
+
+/**
+ * @typedef {{ steps: Steps, hold: Hold, journal: Journal, outbox: Outbox, path: AbortController, admission: Admission, place: Place, waits: Waits,
+ *   level: Level, tenant: Tenant }} Parts what the performers of a run's steps share
+ */
 
 /** After this time, the host names the steps that keep the run of an ended agent open. */
 const warnAfterMs = 10_000;
@@ -98,17 +104,17 @@ export class Steps {
     this.#root.crash = (error) => path.abort(error);
     /** Aborts when no step of the run may begin. */
     this.halted = path.signal;
-    const clock = (this.clock = hold.clock ?? new Clock()); // the hold can be from an older copy of this package
+    this.clock = hold.clock ??= new Clock(); // the hold can be from an older copy of this package
     const journal = (this.#journal = new Journal(nodes, hold, input?.resume?.length > 0));
     const outbox = (this.#outbox = new Outbox(hold));
     const place = new Place(hold);
-    this.#activity = new Activity(hold, outbox, place, draining, clock);
-    const waits = (this.#waits = hold.waits = new Waits(hold, path, this.#activity, place, clock));
+    this.#activity = new Activity(hold, outbox, place, draining);
+    const waits = (this.#waits = hold.waits = new Waits(hold, path, this.#activity, place));
     hold.onDrain = () => this.#activity.review();
     const admission = new Admission(hold, this.#activity, draining);
-    const runner = (this.#runner = new Runner({ steps: this, hold, clock, journal, outbox, admission, place, waits }));
-    const waiter = new Waiter({ hold, clock, level, tenant, outbox, waits });
-    this.#performer = new Performer({ hold, journal, outbox, path, admission, place, waiter, runner });
+    const parts = { steps: this, hold, journal, outbox, path, admission, place, waits, level, tenant };
+    this.#runner = new Runner(parts);
+    this.#performer = new Performer({ ...parts, runner: this.#runner, waiter: new Waiter(parts) });
     onAbort(hold.signal, (reason) => {
       workingAgents.delete(this); // an agent that was stopped need not end
       path.abort(reason);

@@ -7,7 +7,8 @@ import { storeError } from "../records/record.js";
 import { Calls } from "./calls.js";
 import { Inbox } from "./inbox.js";
 import { endOf } from "./waits.js";
-/** @import { Clock, Finished, Hold, Level, Outbox, Task, Tenant } from "../types.js" */
+
+/** @import { Finished, Parts, Task } from "../types.js" */
 
 /**
  * @typedef {Object} Awaited what a step without a function waits for
@@ -24,15 +25,7 @@ export class Waiter {
   #calls;
   #inbox;
 
-  /**
-   * @param {Object} parts
-   * @param {Hold} parts.hold
-   * @param {Clock} parts.clock
-   * @param {Level} parts.level
-   * @param {Tenant} parts.tenant
-   * @param {Outbox} parts.outbox
-   * @param {import("./waits.js").Waits} parts.waits
-   */
+  /** @param {Parts} parts */
   constructor(parts) {
     this.#parts = parts;
     this.#calls = new Calls(parts.hold);
@@ -47,7 +40,7 @@ export class Waiter {
    * @returns {Promise<Finished>}
    */
   async perform(task, { inbox, call, ...awaited }, { begin, key }) {
-    const { name, scope } = task, { clock, outbox, waits } = this.#parts;
+    const { name, scope } = task, { hold: { clock }, outbox, waits } = this.#parts;
     const stored = scope.past.untilOf(name, clock);
     const until = stored ?? awaited.until;
     const time = until === Infinity ? undefined : until;
@@ -83,7 +76,7 @@ export class Waiter {
    * @param {Promise<[string, ...unknown[]]>} begun has the key
    */
   async #call(task, call, begun) {
-    const { clock, tenant, waits } = this.#parts;
+    const { hold: { clock }, tenant, waits } = this.#parts;
     const started = await waits.look(begun.then(([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call))));
     if (call.defer) return this.#store(task, typeof started.error === "string" ? { error: started.error } : { value: null });
     const { child = started } = await waits.wait(task, { call: started.key }, started.ended ? endOf(started, clock) : undefined);

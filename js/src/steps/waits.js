@@ -26,7 +26,6 @@ export class Waits {
   #hold;
   #activity;
   #place;
-  #clock;
   /** @type {Set<Open>} */
   #open = new Set();
   /** The waits that are over, until their steps go on. @type {Array<Open & { end: End }>} */
@@ -44,10 +43,8 @@ export class Waits {
    * @param {AbortController} path
    * @param {import("./activity.js").Activity} activity
    * @param {import("./place.js").Place} place
-   * @param {Clock} clock
    */
-  constructor(hold, path, activity, place, clock) {
-    this.#clock = clock;
+  constructor(hold, path, activity, place) {
     this.#hold = hold;
     this.#activity = activity;
     this.#place = place;
@@ -77,7 +74,7 @@ export class Waits {
       this.#hold.probe?.waits(task);
       const open = { task, wait, resolve, reject };
       const { until = Infinity } = wait;
-      if (end || until <= this.#clock.now()) return this.#end(open, end ?? { at: until });
+      if (end || until <= this.#hold.clock.now()) return this.#end(open, end ?? { at: until });
       this.#open.add(open);
       this.#activity.rest(task, wait);
       if (until < this.#timerAt) this.#setTimer(until);
@@ -146,7 +143,7 @@ export class Waits {
 
   /** readClock ends the waits whose time has come, and sets the timer for the next one. */
   readClock() {
-    const now = this.#clock.now();
+    const now = this.#hold.clock.now();
     let next = Infinity;
     for (const open of this.#open) {
       const { until = Infinity } = open.wait;
@@ -160,7 +157,7 @@ export class Waits {
   #setTimer(until) {
     clearTimeout(this.#timer);
     this.#timerAt = until;
-    if (until < Infinity) this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#clock.now(), rereadMs));
+    if (until < Infinity) this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#hold.clock.now(), rereadMs));
   }
 
   #watchAgain() {
@@ -198,7 +195,7 @@ export class Waits {
     const children = new Map(calls?.map((child) => [child.key, child]));
     for (const open of this.#open) {
       const child = children.get(open.wait.call ?? "");
-      if (child) this.#end(open, endOf(child, this.#clock));
+      if (child) this.#end(open, endOf(child, this.#hold.clock));
       else if (message && open.wait.message) this.#end(open, { at: 0, message });
     }
     this.readClock();

@@ -12,7 +12,8 @@ import { toChatMessages } from "./chunks.js";
 import { asAnswered } from "./layout.js";
 import { ModelCalls, errorOf } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
-/** @import { History, Json, RecordContext, Scope } from "../types.js" */
+
+/** @import { History, Json, RecordContext } from "../types.js" */
 
 /**
  * invoke runs a chat. tanstack.d.ts describes it.
@@ -27,7 +28,7 @@ export async function invoke(run, chat, given) {
   refuseMistakes("invoke of TanStack AI", given);
   for (const name of ["outputSchema", "subagents"]) if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
   const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
-  const loop = new Loop(scope, steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
+  const loop = new Loop(steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
   const history = withNewestAnswers(await run.history(), run.runId);
   scope.restoreEarlier(loop.tools.context);
@@ -126,7 +127,6 @@ function withAskedIds(messages, decided) {
 
 /** Loop stores what `chat` yields. So the log has what the middleware lets through, and nothing else. */
 class Loop {
-  #scope;
   #steps;
   #takenOver;
   #text = "";
@@ -138,18 +138,16 @@ class Loop {
   #error;
 
   /**
-   * @param {Scope} scope
    * @param {LoopSteps} steps
    * @param {boolean} takenOver
    * @param {Json} options
    * @param {string[]} noRepeat
    */
-  constructor(scope, steps, takenOver, options, noRepeat) {
+  constructor(steps, takenOver, options, noRepeat) {
     this.#steps = steps;
-    this.#scope = scope;
     this.#takenOver = takenOver;
     this.model = new ModelCalls(steps);
-    this.tools = new ToolCalls(scope, steps, options, noRepeat);
+    this.tools = new ToolCalls(steps, options, noRepeat);
     /** The options of `chat` that use steps. */
     this.options = { adapter: this.model.adapter(options.adapter), ...this.tools.options };
   }
@@ -175,7 +173,7 @@ class Loop {
    */
   async deny(ids) {
     const results = ids.map((id) => resultEvent(id, { status: "denied" }, { denied: true }));
-    for (const result of results) await this.#scope.step(`result:${result.toolCallId}`, (attempt) => attempt.emit(result));
+    for (const result of results) await this.#steps.scope.step(`result:${result.toolCallId}`, (attempt) => attempt.emit(result));
     return results;
   }
 
@@ -210,7 +208,7 @@ class Loop {
       const events = [...(this.tools.edits.get(toolCallId) ?? []), resultOf(chunk)];
       if (!this.tools.answered.has(toolCallId)) await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
     } else if (!type.startsWith("TOOL_CALL_") && !this.#repeats) {
-      this.#scope.stream(chunk);
+      this.#steps.scope.stream(chunk);
     }
   }
 
@@ -223,9 +221,9 @@ class Loop {
   #end() {
     if (this.#error) throw errorOf(this.#error);
     const { outcome, metadata } = this.#finished ?? {};
-    for (const interrupt of outcome?.interrupts ?? []) this.#scope.note({ interrupt: interrupt.metadata?.kind === "approval" ? restricted(interrupt, this.#needs) : interrupt });
+    for (const interrupt of outcome?.interrupts ?? []) this.#steps.scope.note({ interrupt: interrupt.metadata?.kind === "approval" ? restricted(interrupt, this.#needs) : interrupt });
     const { usage: _, ...tanstack } = metadata?.tanstack ?? {}; // it is only that of the last call
-    this.#scope.note({ metadata: { ...metadata, tanstack, finishReason: tanstack.finishReason?.replace("_", "-") } });
+    this.#steps.scope.note({ metadata: { ...metadata, tanstack, finishReason: tanstack.finishReason?.replace("_", "-") } });
     return this.#text;
   }
 }

@@ -2,7 +2,8 @@ import { Context } from "../context/context.js";
 import { interruptedResult } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
-/** @import { Attempt, Json, Scope } from "../types.js" */
+
+/** @import { Attempt, Json } from "../types.js" */
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */
 const discovery = "__lazy__tool__discovery__";
@@ -12,7 +13,6 @@ const discovery = "__lazy__tool__discovery__";
  * result, the step only keeps the output for the next host, and the log gets the result that `chat` yields.
  */
 export class ToolCalls {
-  #scope;
   #steps;
   #noRepeat;
   /** The names of `noRepeat` that no tool has had so far. */
@@ -33,16 +33,14 @@ export class ToolCalls {
   context = new Context();
 
   /**
-   * @param {Scope} scope
    * @param {import("../steps/loop-steps.js").LoopSteps} steps
    * @param {Json} options of `chat`
    * @param {string[]} noRepeat
    */
-  constructor(scope, steps, { tools = [], middleware = [], context, repairToolInput }, noRepeat) {
+  constructor(steps, { tools = [], middleware = [], context, repairToolInput }, noRepeat) {
     if (!Array.isArray(noRepeat)) throw new TypeError("invoke: noRepeat must be an array with names of tools");
     this.context.objects = { context };
     this.#unknown = new Set(noRepeat);
-    this.#scope = scope;
     this.#steps = steps;
     this.#noRepeat = noRepeat;
     this.#filtered = middleware.some((/** @type {any} */ { onAfterToolCall, onChunk }) => onAfterToolCall || onChunk);
@@ -98,7 +96,7 @@ export class ToolCalls {
       }
     };
     try {
-      const isEdited = this.edits.has(toolCallId) && this.#scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0; // 06136c83 has used this name
+      const isEdited = this.edits.has(toolCallId) && this.#steps.scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0; // 06136c83 has used this name
       if (this.#filtered || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp) {
         const stored = await this.#steps.step(`execute:${toolCallId}`, (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf), { ...settings, exact: true, callId: toolCallId });
         if ("question" in stored) throw stored.question;
