@@ -48,14 +48,15 @@ export class Chunks {
    * @returns {Generator<any, void, void>}
    */
   *of(event) {
-    const { type, toolCallId } = event;
+    const { type, toolCallId } = event, call = this.#calls.get(toolCallId);
     const [, kind, edge] = /^(TEXT|REASONING)_MESSAGE_(START|CONTENT|END)$/.exec(type) ?? [];
     if (kind) return yield* this.#message(kind.toLowerCase(), edge, event);
     switch (type) {
       case "TOOL_CALL_START":
         return void this.#calls.set(toolCallId, { start: event, args: "" });
       case "TOOL_CALL_ARGS":
-        return void this.#addArgs(event);
+        if (call) call.args += event.delta;
+        return;
       case "TOOL_CALL_END":
         return yield* this.#call(event);
       case "TOOL_CALL_RESULT":
@@ -102,12 +103,6 @@ export class Chunks {
     this.#step.hasCalls = this.#step.chunks.some((chunk) => chunk.toolCallId !== undefined);
     if (member === "toolCallId") this.#callIds.splice(this.#callIds.lastIndexOf(id), 1);
     yield* [{ type: "reset-step" }, ...this.#step.chunks];
-  }
-
-  /** @param {any} event */
-  #addArgs({ toolCallId, delta }) {
-    const call = this.#calls.get(toolCallId);
-    if (call) call.args += delta;
   }
 
   /** @param {any} end */

@@ -11,7 +11,8 @@ import { toModelMessages } from "./model-messages.js";
 import { Steering } from "./steer.js";
 import { durableRepair, durableTool } from "./tools.js";
 import { passedOver } from "./ui-messages.js";
-/** @import { History, Steps } from "../types.js" */
+
+/** @import { Steps } from "../types.js" */
 
 /** The steps of the runs that are in an `invoke`. @type {WeakSet<object>} */
 const invoking = new WeakSet();
@@ -42,7 +43,10 @@ export async function invoke(run, agent, given = {}) {
     let read;
     const history = () => (read ??= run.history());
     if (options.messages === undefined && options.prompt === undefined) {
-      options.messages = await messagesOf(withNewestAnswers(await history(), run.runId), loop, steering.taken, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
+      const { messages, interrupts } = withNewestAnswers(await history(), run.runId);
+      const conversation = { messages: [...messages, ...steering.taken], interrupts }; // an earlier `invoke` of this run can have taken some
+      for (const toolCallId of passedOver(conversation)) loop.deny(toolCallId);
+      options.messages = await toModelMessages(conversation, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
     }
     for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = await withRealApprovals(options[name], run.runId, history, Boolean(approvalsNeed));
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
@@ -69,19 +73,6 @@ function followTimeouts(loop, signal, timeout) {
   loop.limitsTools = (toolMs ?? tools) !== undefined;
   loop.steps.endWith(signal);
   if (typeof totalMs === "number") loop.steps.endWith(AbortSignal.timeout(totalMs));
-}
-
-/**
- * messagesOf returns the history for the model. A call that the user has passed over instead of approving it is denied.
- * @param {History} history
- * @param {Loop} loop
- * @param {any[]} taken by an earlier `invoke` of this run
- * @param {Parameters<typeof toModelMessages>[1]} options
- */
-async function messagesOf({ messages, interrupts }, loop, taken, options) {
-  const history = { messages: [...messages, ...taken], interrupts };
-  for (const toolCallId of passedOver(history)) loop.deny(toolCallId);
-  return toModelMessages(history, options);
 }
 
 /**

@@ -1,12 +1,13 @@
 import { copiesOf } from "../cluster/copies.js";
-import { claimsLevel, endingsLevel, jobsLevel, retriesLevel } from "../cluster/level.js";
-import { isTransient, runPath } from "../cluster/nodes.js";
+import { claimsLevel, endingsLevel, jobsLevel } from "../cluster/level.js";
+import { isTransient } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
-import { checkName, flagOf, limitOf, priorityOf, timeOfDate, timeoutOf, wrong } from "../options/checks.js";
+import { flagOf, limitOf, priorityOf, timeOfDate, timeoutOf, wrong } from "../options/checks.js";
 import { warnOfEmptied } from "../values.js";
 import { warnOnce } from "../warnings.js";
 import { agentOf, isDeclared } from "./agents.js";
 import { attachmentsOf, checkAttachments, naming } from "./input-files.js";
+
 /** @import { Client, Named } from "../types.js" */
 
 /** @typedef {import("../../index.js").AskOptions<Named>} AskOptions */
@@ -42,20 +43,6 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
     method: "POST", headers, json: { input, ...named }, signal,
     repeat: (failure) => isTransient(failure) && failure.code !== "queue_full",
   }).catch((error) => Promise.reject(hasCode(error, "too_large") ? naming(error, attachments) : error));
-  return tenant.received({ runId, threadId });
-}
-
-/**
- * retry creates the run that continues a failed or lost one.
- * @param {Client} log
- * @param {string} failed
- * @param {{ force?: boolean, signal?: AbortSignal }} options
- */
-export async function retry({ _nodes: nodes, _tenant: tenant, _level: level }, failed, { force, signal }) {
-  checkName("the run of retry", failed ?? null);
-  force = flagOf("force", force);
-  await level.need(force ? endingsLevel : retriesLevel, force ? "the option force" : "retry", signal);
-  const { runId, threadId } = await nodes.json(runPath(tenant.inCluster(failed), "/retry"), { method: "POST", json: force ? { force } : undefined, signal });
   return tenant.received({ runId, threadId });
 }
 

@@ -9,12 +9,13 @@ import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
 import { Tenant } from "../cluster/tenant.js";
 import { fallback } from "../error.js";
-import { checkName, flagOf, wrong } from "../options/checks.js";
-import { checkOptions } from "../options/names.js";
+import { checkName, flagOf, limitOf, priorityOf, timeoutOf, wrong } from "../options/checks.js";
+import { checkOptions, refuseMistakes } from "../options/names.js";
+import { warnOfEmptied } from "../values.js";
 import { agentOf } from "./agents.js";
-import { ask, retry } from "./ask.js";
+import { ask } from "./ask.js";
 import { resultOf } from "./result.js";
-import { schedule, unschedule } from "./schedules.js";
+
 /** @import { AskOptions, Client, Hit, Named, Options, ScheduleOptions } from "../types.js" */
 
 /** PageClient creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
@@ -49,9 +50,14 @@ export class PageClient {
   }
 
   /** @type {Client["retry"]} */
-  async retry(runId, options) {
+  async retry(failed, options) {
     if (typeof options === "boolean") throw wrong("the second argument of retry", "an object such as { force: true }", options);
-    return retry(this.#client, runId, checkOptions("retry", options));
+    const { force: given, signal } = checkOptions("retry", options);
+    checkName("the run of retry", failed ?? null);
+    const force = flagOf("force", given);
+    await this._level.need(force ? endingsLevel : retriesLevel, force ? "the option force" : "retry", signal);
+    const { runId, threadId } = await this._nodes.json(runPath(this._tenant.inCluster(failed), "/retry"), { method: "POST", json: force && { force }, signal });
+    return this._tenant.received({ runId, threadId });
   }
 
   /**
@@ -59,8 +65,19 @@ export class PageClient {
    * @param {object} input
    * @param {ScheduleOptions<Named>} options
    */
-  schedule(id, input, options) {
-    return schedule(this.#client, id, input, options);
+  async schedule(id, input, options) {
+    const path = this.#schedulePath(id);
+    if (typeof options !== "object" || options === null) throw wrong("the third argument of schedule", 'an object such as { cron: "@daily" }', options);
+    refuseMistakes("schedule", options);
+    warnOfEmptied("the input of schedule", input);
+    const { signal, ...members } = options; // the cluster rejects the members that it does not know
+    checkName("cron", members.cron ?? null);
+    const json = {
+      ...members, input, agent: agentOf(members.agent), limit: limitOf(members.limit ?? undefined),
+      priority: priorityOf(members.priority), timeoutMs: timeoutOf("timeoutMs", members.timeoutMs),
+    };
+    await this._level.need(jobsLevel, "schedule", signal);
+    return this._tenant.received(await this._nodes.json(path, { method: "PUT", json, signal }));
   }
 
   /** @type {Client["schedules"]} */
@@ -73,7 +90,15 @@ export class PageClient {
 
   /** @type {Client["unschedule"]} */
   async unschedule(id, options) {
-    return unschedule(this.#client, id, checkOptions("unschedule", options).signal);
+    const { signal } = checkOptions("unschedule", options), path = this.#schedulePath(id);
+    await this._level.need(jobsLevel, "unschedule", signal);
+    await this._nodes.json(path, { method: "DELETE", signal });
+  }
+
+  /** @param {string} id */
+  #schedulePath(id) {
+    checkName("the id of a schedule", id ?? null);
+    return `/v1/schedules/${encodeURIComponent(this._tenant.inCluster(id))}`;
   }
 
   /** @type {Client["tail"]} */

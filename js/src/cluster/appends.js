@@ -1,6 +1,6 @@
 import { RunlogError } from "../error.js";
 import { AppendStream } from "./append-stream.js";
-import { lines } from "./lines.js";
+import { lineGroups } from "./lines.js";
 import { isTransient, runPath } from "./nodes.js";
 import { Pace } from "./pace.js";
 import { lookUpAppend } from "./rejections.js";
@@ -133,9 +133,11 @@ export class Appends {
     const body = appends.map(({ members }, id) => `{"id":${id},${members}}\n`).join("");
     try {
       await this.#nodes.send("/v1/append", { method: "POST", body, once: true, polls: true }, async (response) => {
-        for await (const line of lines(response.body ?? new Blob().stream())) {
-          const answer = JSON.parse(line || "{}"); // an empty line is a heartbeat
-          appends[answer.id]?.settle(answer.tail === undefined ? undefined : answer);
+        for await (const lines of response.body ? lineGroups(response.body) : []) {
+          for (const line of lines) {
+            const answer = JSON.parse(line || "{}"); // an empty line is a heartbeat
+            appends[answer.id]?.settle(answer.tail === undefined ? undefined : answer);
+          }
         }
       });
     } catch (error) {

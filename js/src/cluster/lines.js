@@ -1,16 +1,7 @@
 /** @typedef {{ getReader(): { read(): Promise<{ done: boolean, value?: Uint8Array }>, cancel(): Promise<void> } }} Bytes */
 
 /**
- * lines yields the lines of a stream of bytes. A last line without an end is dropped.
- * @param {Bytes} body
- * @returns {AsyncGenerator<string, void, void>}
- */
-export async function* lines(body) {
-  for await (const group of lineGroups(body)) yield* group;
-}
-
-/**
- * lineGroups is `lines` with one array for each piece of the stream. The array is empty if the piece ends no line.
+ * lineGroups yields the lines that each piece of a stream ends, which can be none. A last line without an end is dropped.
  * @param {Bytes} body
  * @returns {AsyncGenerator<string[], void, void>}
  */

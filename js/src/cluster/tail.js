@@ -3,6 +3,7 @@ import { pause } from "../platform/pause.js";
 import { checkEvents } from "./foreign.js";
 import { lineGroups } from "./lines.js";
 import { runPath, threadPath } from "./nodes.js";
+
 /** @import { Nodes } from "../types.js" */
 
 /** Nodes send something every 15 s. A connection that is silent for longer than this is dead. */
@@ -52,8 +53,11 @@ export async function* follow(nodes, threadId, { after: cursor = "c0.0", signal,
  */
 async function* connections(nodes, path, live, signal) {
   for (let idle = 0; ; idle++) {
-    const stream = await open(nodes, path(), signal);
-    if (!stream) return;
+    const stream = await nodes.send(path(), { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity }, async (response, attempt) => {
+      await checkEvents(response);
+      return response.status === 204 || !response.body ? null : { body: response.body, attempt: attempt.keep() };
+    });
+    if (!stream) return; // the run has ended, and there are no more events
     try {
       for await (const received of events(stream)) {
         idle = 0;
@@ -69,19 +73,6 @@ async function* connections(nodes, path, live, signal) {
     nodes.next();
     await pause(Math.min(2000, 20 * 2 ** idle) * (0.5 + Math.random() / 2), signal);
   }
-}
-
-/**
- * open resolves with a stream, or with nothing if the run has ended and there are no more events.
- * @param {Nodes} nodes
- * @param {string} path
- * @param {AbortSignal | undefined} signal
- */
-function open(nodes, path, signal) {
-  return nodes.send(path, { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity }, async (response, attempt) => {
-    await checkEvents(response);
-    return response.status === 204 || !response.body ? null : { body: response.body, attempt: attempt.keep() };
-  });
 }
 
 /**

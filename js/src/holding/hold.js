@@ -252,17 +252,6 @@ export class Hold {
       return { tail: this.tail, exact: true };
     }
     const before = this.tail;
-    await this.#align(alignment, events);
-    if (alignment.done) this.#alignment = undefined;
-    return { tail: this.tail > before ? this.tail : alignment.covered, exact: false };
-  }
-
-  /**
-   * align appends what the log lacks of events that are sent again.
-   * @param {Alignment} alignment
-   * @param {string[]} events
-   */
-  async #align(alignment, events) {
     try {
       for (const event of events) {
         this.signal.throwIfAborted();
@@ -273,6 +262,8 @@ export class Hold {
       throw error;
     }
     await this.#write(alignment.missing());
+    if (alignment.done) this.#alignment = undefined;
+    return { tail: this.tail > before ? this.tail : alignment.covered, exact: false };
   }
 
   /**

@@ -12,6 +12,7 @@ import { afterEarlierHosts } from "../sources/continuation.js";
 import { isResult, isSource, iterate, oneRun } from "../sources/source.js";
 import { warnOnce } from "../warnings.js";
 import { Queue } from "./queue.js";
+
 /** @import { Hold, Nodes, Outcome, Steps, Tenant } from "../types.js" */
 
 /** @typedef {{ tenant: Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue", result?: boolean, maxCutOffs?: number }} Options */
@@ -121,7 +122,10 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   try {
     for (let events; (events = await queue.take()).length > 0; ) await hold.append(events);
     await hold.flush();
-    if (thrown && hold.served && last === undefined) return await failAtStart(hold, thrown.error);
+    if (thrown && hold.served && last === undefined) {
+      if (hasCode(thrown.error, "unreachable", "unavailable", "overloaded")) throw thrown.error; // the cluster was the cause, so another host tries
+      return await fail(hold, thrown.error, errorEvent(thrown.error));
+    }
     if (thrown) return await fail(hold, thrown.error);
     return { status: statusOf(last), tail: hold.tail };
   } catch (error) {
@@ -171,17 +175,6 @@ async function fail(hold, error, end, withCause = hold.served) {
  * @param {object[]} events
  */
 const appendUnlessRefused = (hold, events) => hold.appendWhole(events.map(write)).then(() => true, (error) => (isRefusedEvent(error) ? false : Promise.reject(error)));
-
-/**
- * failAtStart ends a run of `serve` whose agent has thrown before its first step or event. If the cluster was the cause, it
- * throws the error again, so that another host tries.
- * @param {Hold} hold
- * @param {unknown} error
- */
-function failAtStart(hold, error) {
-  if (hasCode(error, "unreachable", "unavailable", "overloaded")) throw error;
-  return fail(hold, error, errorEvent(error));
-}
 
 /**
  * leave stops the work on a run that did not end as its source did.

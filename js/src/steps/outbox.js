@@ -26,7 +26,8 @@ export class Outbox {
   #waiting;
   /** Is set while `waiting` has only text, and nobody waits for it. @type {import("../cluster/pace.js").Ticket | undefined} */
   #ticket;
-  #hasBegun = false;
+  /** Whether this host has made a start record. */
+  hasBegun = false;
   /** The start records that go with the next append. @type {string[]} */
   #deferred = [];
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -39,19 +40,14 @@ export class Outbox {
     this.#hold = hold;
   }
 
-  /** Whether this host has made a start record. */
-  get hasBegun() {
-    return this.#hasBegun;
-  }
-
   /**
    * beginEvent returns the start record of a step. The first one of a host has its name.
    * @param {string} name
    * @param {object} members
    */
   beginEvent(name, members) {
-    const host = this.#hasBegun ? undefined : this.#hold.holder;
-    this.#hasBegun = true;
+    const host = this.hasBegun ? undefined : this.#hold.holder;
+    this.hasBegun = true;
     return write(stepRecord({ begin: name, ...members, host }));
   }
 

@@ -17,7 +17,7 @@ export function lockStore(log, prefix) {
   return {
     async withLock(key, work) {
       const hold = key.startsWith(claimOf) ? await claim(log, key.slice(claimOf.length)) : null;
-      if (!hold) return withNamedLock(log, prefix + key, work);
+      if (!hold) return new Lock(log, prefix + key).during(work);
       try {
         return await work(hold.signal);
       } finally {
@@ -45,23 +45,6 @@ async function claim(log, runId) {
   }
 }
 
-/**
- * @template T
- * @param {Client} log
- * @param {string} key
- * @param {(signal: AbortSignal) => Promise<T>} work
- * @returns {Promise<T>}
- */
-async function withNamedLock(log, key, work) {
-  const lock = new Lock(log, key);
-  await lock.acquire();
-  try {
-    return await work(lock.signal);
-  } finally {
-    await lock.release();
-  }
-}
-
 const leaseMs = 15_000;
 
 /** Lock is a named lock of the cluster. Unlike a run, it is free as soon as its lease expires. */
@@ -85,12 +68,17 @@ class Lock {
     this.#holder = `${log.holder}:${crypto.randomUUID()}`; // calls of one process exclude each other, too
   }
 
-  /** The signal aborts when another process may have the lock. */
-  get signal() {
-    return this.#lost.signal;
+  /** The signal aborts when another process may have the lock. @template T @param {(signal: AbortSignal) => Promise<T>} work */
+  async during(work) {
+    await this.#acquire();
+    try {
+      return await work(this.#lost.signal);
+    } finally {
+      await this.#release();
+    }
   }
 
-  async acquire() {
+  async #acquire() {
     while (this.#epoch === 0) {
       const asked = Date.now();
       try {
@@ -124,7 +112,7 @@ class Lock {
     }
   }
 
-  async release() {
+  async #release() {
     clearTimeout(this.#timer);
     const headers = this.#headers;
     this.#epoch = 0;

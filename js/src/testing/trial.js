@@ -7,6 +7,7 @@ import { textOf } from "../steps/errors.js";
 import { stepsMember } from "../steps/scope.js";
 import { Effects } from "./effects.js";
 import { Host } from "./host.js";
+
 /** @import { Agent, CrashTestOptions, Effect, Question } from "../../testing.js" */
 /** @import { Client, RunInfo, ServeContext, Steps } from "../types.js" */
 /** @import { Point } from "./host.js" */
@@ -38,7 +39,8 @@ export class Trial {
   /** The runs whose questions have their answers. @type {Set<string>} */
   #answered = new Set();
   #began = performance.now();
-  #changes = 0;
+  /** It grows with each thing that happens in the trial. */
+  changes = 0;
   /** @type {Rest | undefined} */
   #rest;
   /** @type {{ error: unknown } | undefined} */
@@ -70,16 +72,11 @@ export class Trial {
     return this.hosts[0]?.signal.aborted ? this.points.at(-1) : undefined;
   }
 
-  /** It grows with each thing that happens in the trial. */
-  get changes() {
-    return this.#changes;
-  }
-
   async start() {
     const { agents } = await (this.#living = this.#startHost());
     await this.log.ask(/** @type {Record<string, unknown>} */ (this.#subject.input ?? {}), { threadId: this.threadId, runId: `${this.prefix}run` });
     const onEnd = (/** @type {{ runId: string, error?: unknown }} */ { runId, error }) => {
-      this.#changes++;
+      this.changes++;
       if (error !== undefined) Object.assign(this.seen.get(runId) ?? {}, { error });
     };
     for (const agent of (this.#served = new Set(agents.keys()))) {
@@ -96,7 +93,7 @@ export class Trial {
     if (this.#broken) throw this.#broken.error;
     if (this.stillRests) return this.#rest;
     if (!this.#hostRests) return undefined;
-    const changes = this.#changes, holds = this.log._leases.all, runs = await this.#runs();
+    const changes = this.changes, holds = this.log._leases.all, runs = await this.#runs();
     const open = runs.filter(({ ended }) => !ended);
     if (open.some((run) => (holds.some(({ runId }) => runId === run.runId) ? run.cancelRequested : this.#getsHost(run))) || (await this.#answer(runs))) return undefined;
     await Promise.all(holds.map(({ waits }) => waits?.lookAtWatched()));
@@ -110,12 +107,12 @@ export class Trial {
 
   /** Whether the last result of `rest` is still true. */
   get stillRests() {
-    return this.#rest?.changes === this.#changes && this.#hostRests && performance.now() < this.#rest.dueAt;
+    return this.#rest?.changes === this.changes && this.#hostRests && performance.now() < this.#rest.dueAt;
   }
 
   /** skipped says that the time has moved. */
   skipped() {
-    this.#changes++;
+    this.changes++;
   }
 
   /**
@@ -160,7 +157,7 @@ export class Trial {
   async #startHost() {
     const isFirst = this.hosts.length === 0;
     const host = new Host((point) => {
-      this.#changes++;
+      this.changes++;
       return isFirst && (this.points.push(point), this.#diesAt(point));
     }, this.#began);
     this.hosts.push(host);
@@ -187,7 +184,7 @@ export class Trial {
    * @param {string | undefined} name
    */
   async #work(run, name) {
-    this.#changes++;
+    this.changes++;
     const { host, agents } = await (this.#living ??= this.#startHost()).catch((error) => Promise.reject((this.#broken ??= { error }).error));
     host.take(run, this.log.holder, name);
     const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
