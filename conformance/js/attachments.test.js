@@ -116,6 +116,16 @@ it("an attachment that comes by steering fails one run", async () => {
   assert.equal(await thread.turn("", (run) => withAiSdk(thread, run)), "GOOD note");
 });
 
+it("a thread recovers after two runs in which an unclear refusal follows an answer", async () => {
+  const thread = new Thread(), prompts = [];
+  for (const images of ["GOOD", "", ""]) {
+    prompts.push(await thread.turn(images, async (run) => {
+      for (thread.error of [undefined, "400 Bad request"]) await ways.durableFetch(thread, run);
+    }));
+  }
+  assert.deepEqual(prompts, ["GOOD", "GOOD", "note"]);
+});
+
 it("attachments that the AI SDK downloads are told apart, and a link may expire", async () => {
   const thread = new Thread(), [good, bad] = ["GOOD", "BAAD"].map((name) => `${cluster.urls[0]}/${name}`);
   let expired = "";
