@@ -49,7 +49,7 @@ export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
 /**
  * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the model knows.
  * Pass the id of the call, as in `charge(args, { toolCallId })`, unless your library does. Otherwise the arguments must show the call.
- * If different calls fit equally well, or none shares a value with them, the tool is a step of its own. Its calls then get the results
+ * If different calls fit equally well, the tool is a step of its own. Its calls then get the results
  * that the next request to a model has for them.
  * After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need the id. The tool
  * throws `not_approved` if that call has a question, and this run lacks the approval.

@@ -76,6 +76,13 @@ it("a tool keeps the step that commit e089cd4c has chosen in a tie", async () =>
   assert.deepEqual(resultsOf(run), { c0: "old A", c1: "new B" });
 });
 
+it("the only call keeps its step although the arguments differ on each host", async () => {
+  let count = 0;
+  const where = refunds([{ when: "today" }]), refund = durableTool("refund", () => `use ${count++}`);
+  const run = await onTwoHosts(async ({ epoch }) => (await ask(where), refund({ day: epoch })));
+  assert.deepEqual([resultsOf(run), count], [{ c0: "use 0" }, 1]);
+});
+
 it("an id that two answers share pairs nothing", async () => {
   const [first, second] = [refunds(), refunds([{ order: "C" }, { order: "D" }])], refund = durableTool("refund", (order) => order);
   const run = await onTwoHosts(async () => {

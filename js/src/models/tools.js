@@ -15,6 +15,7 @@ import { callerOf, endedText, warnIfUnbound } from "./binding.js";
 import { earlierCallsOf, unansweredQuestionAbout } from "./earlier-calls.js";
 import { failRun } from "./failure.js";
 import { pairingOf } from "./pairing.js";
+
 /** @import { Scope } from "../types.js" */
 /** @import { Caller } from "./binding.js" */
 /** @import { EarlierCall } from "./earlier-calls.js" */
@@ -138,9 +139,7 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
  */
 function showsCall(given, [{ name, args, answer }, ...others]) {
   const rivals = bestFor(given, answer.calls.filter((call) => call.name === name));
-  if (others.some((call) => call.answer !== answer) || rivals.some((call) => canonical(call.args) !== canonical(args))) return false;
-  const wanted = new Set(valuesIn(args)), values = valuesIn(parsed(canonical(argumentsOf(given))) ?? {});
-  return wanted.size === 0 || values.length === 0 || values.some((value) => wanted.has(value));
+  return others.every((call) => call.answer === answer) && rivals.every((call) => canonical(call.args) === canonical(args));
 }
 
 /** earlierCallsFor returns the calls of earlier runs that a tool can answer. @param {Caller} caller */
@@ -209,11 +208,11 @@ const notApproved = (id, state) => new RunlogError("not_approved", `The question
  * @param {unknown} given
  */
 function likeliest(calls, given) {
-  const fitting = calls.filter(({ args }) => agreement(args, argumentsOf(given)) === valuesIn(args).length);
+  const fitting = calls.filter(({ args }) => agreement(args, argumentsOf(given)) === valuesIn(args));
   const groups = [
     fitting.filter(({ question }) => question === "approved"),
     fitting.filter(({ question, isDue, hasBegun }) => !question && (isDue || hasBegun)),
-    fitting.filter(({ question, args }) => question && question !== "closed" && (valuesIn(args).length > 0 || valuesIn(argumentsOf(given) ?? {}).length === 0)),
+    fitting.filter(({ question, args }) => question && question !== "closed" && (valuesIn(args) > 0 || valuesIn(argumentsOf(given) ?? {}) === 0)),
   ];
   const best = bestFor(given, groups.find(({ length }) => length > 0) ?? []);
   if (best.length === 0 && calls.some(({ question }) => question === "approved")) {
@@ -236,8 +235,8 @@ function bestFor(given, calls) {
   return calls.filter((_, at) => scores[at] === Math.max(...scores));
 }
 
-/** @param {unknown} args @returns {string[]} */
-const valuesIn = (args) => (typeof args === "object" && args !== null ? Object.values(args).flatMap(valuesIn) : [String(args)]);
+/** valuesIn counts values. @param {unknown} args */
+const valuesIn = (args) => agreement(args, args);
 
 /**
  * agreement counts the values that are equal and at the same place.
