@@ -268,6 +268,7 @@ export interface StepRunner {
    * Returns the inputs of the runs that are queued behind this one, oldest first. Their messages become part of this run, and
    * those runs end. With `waitMs`, which may be `Infinity`, it waits for the first one as `sleep` does, and returns `[]` after that time.
    * In a race or beside other work, give it a `signal`. It then listens until the agent aborts that, and rejects with the reason.
+   * A new host must repeat the abort, so it must not come from a timer or an inner step.
    * If it returns inputs all the same, it has taken them. The default of `waitMs` is `Infinity` with a signal, and otherwise 0.
    */
   inbox(name: string, options?: { waitMs?: number; signal?: AbortSignal }): Promise<Array<Record<string, any>>>;
