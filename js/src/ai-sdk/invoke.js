@@ -11,7 +11,6 @@ import { toModelMessages } from "./model-messages.js";
 import { Steering } from "./steer.js";
 import { durableRepair, durableTool } from "./tools.js";
 import { passedOver } from "./ui-messages.js";
-
 /** @import { Steps } from "../types.js" */
 
 /** The steps of the runs that are in an `invoke`. @type {WeakSet<object>} */

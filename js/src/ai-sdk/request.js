@@ -9,7 +9,6 @@ import { digest } from "../platform/digest.js";
 import { fromQuestion, resultOf } from "./from-ui.js";
 import { Rewrite } from "./rewrite.js";
 import { answerId, sameCall } from "./ui-messages.js";
-
 /** @import { AskOptions, Branch, Client, Init, Nodes, RunInfo } from "../types.js" */
 
 /**

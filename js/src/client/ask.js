@@ -7,7 +7,6 @@ import { warnOfEmptied } from "../values.js";
 import { warnOnce } from "../warnings.js";
 import { agentOf, isDeclared } from "./agents.js";
 import { attachmentsOf, checkAttachments, naming } from "./input-files.js";
-
 /** @import { Client, Named } from "../types.js" */
 
 /** @typedef {import("../../index.js").AskOptions<Named>} AskOptions */

@@ -15,7 +15,6 @@ import { warnOfEmptied } from "../values.js";
 import { agentOf } from "./agents.js";
 import { ask } from "./ask.js";
 import { resultOf } from "./result.js";
-
 /** @import { AskOptions, Client, Hit, Named, Options, ScheduleOptions } from "../types.js" */
 
 /** PageClient creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */

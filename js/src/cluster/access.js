@@ -1,6 +1,5 @@
 import { RunlogError, fallback, hasCode } from "../error.js";
 import { warnOnce } from "../warnings.js";
-
 /** @import { Grant, Init, Nodes } from "../types.js" */
 
 /**

@@ -6,7 +6,6 @@ import { settlesWithin, unlessAborted } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
 import { readRun, threadPath } from "./nodes.js";
 import { follow, tail } from "./tail.js";
-
 /** @import { Init, Nodes } from "../types.js" */
 
 /** @typedef {{ known: string, messages: any[], runIds?: string[] }} Lists of an answer, with their marks */

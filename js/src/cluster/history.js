@@ -4,7 +4,6 @@ import { RunlogError, hasCode } from "../error.js";
 import { isStepRecord } from "../events.js";
 import { copiesOf } from "./copies.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
-
 /** @import { History, Hold, Init, Json, Nodes, RunInfo, ThreadInfo } from "../types.js" */
 
 /**

@@ -3,7 +3,6 @@ import { pause } from "../platform/pause.js";
 import { checkEvents } from "./foreign.js";
 import { lineGroups } from "./lines.js";
 import { runPath, threadPath } from "./nodes.js";
-
 /** @import { Nodes } from "../types.js" */
 
 /** Nodes send something every 15 s. A connection that is silent for longer than this is dead. */

@@ -1,5 +1,4 @@
 import { cancelled, isRepeated } from "./hold.js";
-
 /** @import { Hold, Nodes, Timer } from "../types.js" */
 
 /** A run that ends within this time costs no request. */

@@ -3,7 +3,6 @@ import { claimsLevel } from "../cluster/level.js";
 import { hasCode } from "../error.js";
 import { pause } from "../platform/pause.js";
 import { Clock } from "./clock.js";
-
 /** @import { Init, Json, Level, Nodes, RunDetails } from "../types.js" */
 
 /**

@@ -6,7 +6,6 @@ import { sharedController } from "../platform/signals.js";
 import { Alignment } from "../sources/alignment.js";
 import { Clock } from "./clock.js";
 import { batches } from "./written.js";
-
 /** @import { Init, Nodes, RunInfo } from "../types.js" */
 
 /**

@@ -3,7 +3,6 @@ import { RunlogError } from "../error.js";
 import { Cancels } from "./cancels.js";
 import { cancelled } from "./hold.js";
 import { Skips } from "./skips.js";
-
 /** @import { Hold, Nodes, Timer } from "../types.js" */
 
 /** Whether timers and requests end with the incoming request that has made them. Runs of different requests then can share none. */

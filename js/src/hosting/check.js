@@ -12,7 +12,6 @@ import { checkCount, wrong } from "../options/checks.js";
 import { pause } from "../platform/pause.js";
 import { abortWith, sharedController } from "../platform/signals.js";
 import { textOf } from "../steps/errors.js";
-
 /** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
 
 /** @typedef {Checked["diverged"][number]} Diverged */

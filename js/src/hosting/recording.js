@@ -12,7 +12,6 @@ import { afterEarlierHosts } from "../sources/continuation.js";
 import { isResult, isSource, iterate, oneRun } from "../sources/source.js";
 import { warnOnce } from "../warnings.js";
 import { Queue } from "./queue.js";
-
 /** @import { Hold, Nodes, Outcome, Steps, Tenant } from "../types.js" */
 
 /** @typedef {{ tenant: Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue", result?: boolean, maxCutOffs?: number }} Options */

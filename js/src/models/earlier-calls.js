@@ -9,7 +9,6 @@ import { workingAgents } from "../runtime/working-agents.js";
 import { StepFailed } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
 import { objectsIn, textIn } from "./format.js";
-
 /** @import { Json, Position, Scope, Steps } from "../types.js" */
 
 /**

@@ -15,7 +15,6 @@ import { callerOf, endedText, warnIfUnbound } from "./binding.js";
 import { earlierCallsOf, unansweredQuestionAbout } from "./earlier-calls.js";
 import { failRun } from "./failure.js";
 import { pairingOf } from "./pairing.js";
-
 /** @import { Scope } from "../types.js" */
 /** @import { Caller } from "./binding.js" */
 /** @import { EarlierCall } from "./earlier-calls.js" */

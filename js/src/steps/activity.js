@@ -1,7 +1,6 @@
 import { RunlogError } from "../error.js";
 import { turn } from "../platform/pause.js";
 import { Count } from "./count.js";
-
 /** @import { Hold, Outbox, Task, Timer } from "../types.js" */
 /** @import { Wait } from "./waits.js" */
 

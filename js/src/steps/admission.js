@@ -1,5 +1,4 @@
 import { onAbort } from "../platform/signals.js";
-
 /** @import { Hold, Task } from "../types.js" */
 
 /**

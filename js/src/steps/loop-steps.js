@@ -3,7 +3,6 @@ import { flagOf, timeoutOf } from "../options/checks.js";
 import { abortWith, childController } from "../platform/signals.js";
 import { blame, causeIn, standInFor } from "../records/failure.js";
 import { StepFailed, textOf } from "./errors.js";
-
 /** @import { Attempt, Scope } from "../types.js" */
 
 /**

@@ -3,7 +3,6 @@ import { RunlogError } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { outcomeOf, storeCopy, storeInterruption } from "../records/record.js";
 import { Abandoned } from "./errors.js";
-
 /** @import { EarlierStep } from "../records/earlier.js" */
 /** @import { Attempt, Finished, Parts, Scope, Usage } from "../types.js" */
 /** @import { Awaited } from "./waiter.js" */

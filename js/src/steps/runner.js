@@ -7,7 +7,6 @@ import { Attempt } from "./attempt.js";
 import { StepFailed, keepThrown, unstoredCode } from "./errors.js";
 import { delayOf, triesAgain } from "./retry.js";
 import { Scope } from "./scope.js";
-
 /** @import { Finished, Parts, Task } from "../types.js" */
 
 /**

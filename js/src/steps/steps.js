@@ -36,7 +36,6 @@ import { checkReplay } from "./slow-replays.js";
 import { spentSoFar } from "./spent.js";
 import { Waiter } from "./waiter.js";
 import { Waits } from "./waits.js";
-
 /** @import { Finished, History, Hold, Json, Level, Nodes, PlainRunner, Position, RecordContext, Task, Tenant } from "../types.js" */
 
 /**

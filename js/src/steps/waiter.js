@@ -7,7 +7,6 @@ import { storeError } from "../records/record.js";
 import { Calls } from "./calls.js";
 import { Inbox } from "./inbox.js";
 import { endOf } from "./waits.js";
-
 /** @import { Finished, Parts, Task } from "../types.js" */
 
 /**

@@ -1,6 +1,5 @@
 import { pause, turn } from "../platform/pause.js";
 import { Abandoned } from "./errors.js";
-
 /** @import { Clock, Hold, Task, Timer } from "../types.js" */
 /** @import { Child } from "./calls.js" */
 

@@ -12,7 +12,6 @@ import { toChatMessages } from "./chunks.js";
 import { asAnswered } from "./layout.js";
 import { ModelCalls, errorOf } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
-
 /** @import { History, Json, RecordContext } from "../types.js" */
 
 /**

@@ -1,6 +1,5 @@
 import { RunlogError, fallback, hasCode } from "../error.js";
 import { drop } from "../holding/leases.js";
-
 /** @import { Client, Timer } from "../types.js" */
 
 /** TanStack claims a run with a lock of this name before it writes the run. */

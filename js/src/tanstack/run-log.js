@@ -3,7 +3,6 @@ import { drop, holdOf } from "../holding/leases.js";
 import { write } from "../holding/written.js";
 import { pause } from "../platform/pause.js";
 import { withAllUsage } from "../sources/usage.js";
-
 /** @import { Client, Hold } from "../types.js" */
 
 /** Several logs of one run in one process write through one writer. @type {WeakMap<Hold, Writer>} */

@@ -3,7 +3,6 @@ import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
 import { drop, holdOf } from "../holding/leases.js";
 import { write } from "../holding/written.js";
-
 /** @import { Client, Hold, RunInfo } from "../types.js" */
 
 /**

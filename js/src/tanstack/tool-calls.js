@@ -2,7 +2,6 @@ import { Context } from "../context/context.js";
 import { interruptedResult } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
-
 /** @import { Attempt, Json } from "../types.js" */
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */

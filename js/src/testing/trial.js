@@ -7,7 +7,6 @@ import { textOf } from "../steps/errors.js";
 import { stepsMember } from "../steps/scope.js";
 import { Effects } from "./effects.js";
 import { Host } from "./host.js";
-
 /** @import { Agent, CrashTestOptions, Effect, Question } from "../../testing.js" */
 /** @import { Client, RunInfo, ServeContext, Steps } from "../types.js" */
 /** @import { Point } from "./host.js" */
