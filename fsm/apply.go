@@ -30,7 +30,7 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 
 // Apply applies one command entry; see [Machine.ApplyBatch].
 func (m *Machine) Apply(l *raft.Log) any {
-	if l.Index <= m.applied.Get() {
+	if l.Index <= m.applied.get() {
 		return nil
 	}
 	entry, err := event.DecodeEntry(l.Data)
@@ -44,9 +44,10 @@ func (m *Machine) Apply(l *raft.Log) any {
 	m.state.Change(func() {
 		out = rules.Apply(m.state, rules.Entry{Index: l.Index, Term: l.Term, Entry: entry}, m.onLease != nil)
 	})
+	m.hashes.add(l.Index, m.state.Active.Meta.StateHash)
 	cut := m.state.Active.WantsCut()
 	// The lessor learns of a change before a reader can see it. Otherwise a claim could miss a run that was shown as ready.
-	m.applied.Set(l.Index)
+	m.applied.set(l.Index)
 	if len(out.Leases) > 0 && m.onLease != nil {
 		m.onLease(l.Term, out.Leases)
 	}
@@ -97,5 +98,5 @@ func (m *Machine) advance(l *raft.Log) {
 		return
 	}
 	m.state.Active.Meta.Index, m.state.Active.Meta.Term = l.Index, l.Term
-	m.applied.Set(l.Index)
+	m.applied.set(l.Index)
 }

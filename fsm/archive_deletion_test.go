@@ -39,7 +39,7 @@ func TestPausedReadDuringALargeDeletion(t *testing.T) {
 	m.addTurn(t, "r", "text")
 	m.archiveAll(t)
 	s := must(m.state.ReadRun("r"))
-	defer s.Release()
+	defer s.Close()
 	s.Pause()
 	read := make(chan error, 1)
 	err := m.state.Store.InParts(func() error {

@@ -19,8 +19,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/index"
-	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
 )
@@ -586,7 +586,7 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 			return release, err
 		},
 	} {
-		run("another reader continues the kept "+name, func(t *testing.T) {
+		t.Run("another reader continues the kept "+name, func(t *testing.T) { // in real time: synctest does not notice a wait for a mutex
 			m, packs, _ := setUp(t)
 			read := func(id event.RunID, n event.Ordinal) error {
 				release, err := transcript(m, id, n)
@@ -597,15 +597,23 @@ func TestChangesWhileAReadWaits(t *testing.T) {
 			}
 			first := read("b", 1)
 			m.archiveAll(t)
-			var second error
-			err := whileReadWaits(packs, func() error { return read("c", 2) }, func() {
-				if m.state.Cache.Transcripts.Of(state.TranscriptKey{Thread: "t", Branch: name == "branch"}).Waiting.Load() {
-					second = read("c", 2)
-				} else {
-					t.Error("it would wait for the first reader") // synctest does not notice a wait for a mutex
-				}
+			second := make(chan error, 1)
+			var once sync.Once
+			packs.reset(func(context.Context) (err error) {
+				once.Do(func() {
+					packs.reset(nil)
+					go func() { second <- read("c", 2) }()
+					select {
+					case err = <-second:
+					case <-time.After(await.Limit):
+						t.Error("it waits for the first reader")
+					}
+				})
+				return err
 			})
-			if err := errors.Join(first, second, err); err != nil {
+			err := read("c", 2)
+			once.Do(func() { t.Error("nobody has read the bucket") })
+			if err := errors.Join(first, err); err != nil {
 				t.Error(err)
 			}
 		})

@@ -16,7 +16,7 @@ type flusher struct {
 	state   *state.State
 	cfg     *Config
 	metrics *metrics
-	flushes *state.WaitIndex // wakes the callers that wait for flushes
+	flushes *waitIndex // wakes the callers that wait for flushes
 	ended   upkeep.EndedIndex
 	chores  *upkeep.Chores // of the current store; only for tasks
 
@@ -109,10 +109,7 @@ func (f *flusher) run(st *stored.Store) {
 				f.cfg.Logger.Warn("cannot note the size of the MANIFEST", "error", err)
 			}
 		case t := <-f.state.Tasks:
-			if t.Store != st {
-				continue
-			}
-			if err := t.Do(); err != nil {
+			if err := t.Run(st); err != nil {
 				f.state.Fatal(fmt.Errorf("fsm: local upkeep: %w", err))
 				return
 			}
@@ -162,7 +159,7 @@ func (f *flusher) flush() *stored.Overlay {
 	s.Drop()
 	s.Changed.Broadcast()
 	s.Mu.Unlock()
-	f.flushes.Set(o.Meta.Index)
+	f.flushes.set(o.Meta.Index)
 	if err := s.BalanceNames(); err != nil {
 		s.Fatal(fmt.Errorf("fsm: after the flush up to index %d: %w", o.Meta.Index, err))
 		return nil

@@ -169,5 +169,6 @@ func (m *machine) flushSome(t tb, rest []stored.Pair, n int) []stored.Pair {
 		m.state.Latest = now
 	}
 	m.state.ResetCaches(0)
+	m.projections.Reset()
 	return rest
 }

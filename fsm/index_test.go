@@ -108,7 +108,7 @@ func TestIndexOfManyRuns(t *testing.T) {
 		m.addNumbered(t, from, from+10)
 	}
 	m.do(t, batch(t, "late", textChunk("m", "w5x"), `{"type":"RUN_FINISHED"}`))
-	if n := search.UnindexedRuns(m.state); n != 11 {
+	if n := search.UnindexedRuns(m.state, m.index); n != 11 {
 		t.Errorf("%d runs are pending, want 11", n)
 	}
 	for range 2 {
@@ -117,7 +117,7 @@ func TestIndexOfManyRuns(t *testing.T) {
 		}
 		m.indexNow(t)
 	}
-	if n, files := search.UnindexedRuns(m.state), len(m.indexFiles(t)); n != 0 || files < 2 || files > 5 {
+	if n, files := search.UnindexedRuns(m.state, m.index), len(m.indexFiles(t)); n != 0 || files < 2 || files > 5 {
 		t.Errorf("%d runs are pending, and there are %d files", n, files)
 	}
 	m.flushNow(t)

@@ -38,12 +38,15 @@ type Machine struct {
 	metrics             *metrics
 	watches             state.Watches
 	flusher             flusher
+	projections         project.Cache // under the state's lock
+	hashes              *pastHashes   // under the state's lock
+	index               *search.Index
 	indexer             *search.Indexer
 	onLease, afterLease func(term uint64, changed []event.LeaseView) // set before the first entry, or nil
 
 	opened  uint64 // the applied index that Open found
-	applied state.WaitIndex
-	flushes state.WaitIndex
+	applied waitIndex
+	flushes waitIndex
 }
 
 // Open opens the state in cfg.Dir, or creates an empty one. It fails with [stored.ErrDamaged] if the stored state is damaged.
@@ -70,8 +73,9 @@ func Open(cfg Config) (*Machine, error) {
 
 // newMachine returns a machine without a store.
 func newMachine(cfg Config) *Machine {
-	s := state.New(cfg.Packs, cfg.indexDir(), cfg.Fatal)
-	m := &Machine{state: s, cfg: cfg, searching: cfg.searchSettings(), metrics: newMetrics(cfg.Registerer, s)}
+	dir := search.OpenIndex(cfg.indexDir())
+	s := state.New(cfg.Packs, dir.Touch, cfg.Fatal)
+	m := &Machine{state: s, cfg: cfg, index: dir, searching: cfg.searchSettings(), metrics: newMetrics(cfg.Registerer, s, dir)}
 	m.flusher = flusher{state: s, cfg: &m.cfg, metrics: m.metrics, flushes: &m.flushes, kick: make(chan struct{}, 1)}
 
 	m.RunReader = read.NewRunReader(s, &m.watches)
@@ -83,9 +87,9 @@ func newMachine(cfg Config) *Machine {
 	m.LeaseReader = read.NewLeaseReader(s, &m.watches)
 	m.WaitReader = read.NewWaitReader(s, &m.watches)
 	m.AccessReader = read.NewAccessReader(s)
-	m.ProjectionReader = project.NewProjectionReader(s, cfg.CheckpointBytes, m.metrics.checkpoints, cfg.Logger)
+	m.ProjectionReader = project.NewProjectionReader(s, &m.projections, cfg.CheckpointBytes, m.metrics.checkpoints, cfg.Logger)
 	m.RetryReader = project.NewRetryReader(&m.ProjectionReader)
-	m.Finder = search.NewFinder(s, &m.searching, &m.applied)
+	m.Finder = search.NewFinder(s, dir, &m.searching, m.Applied)
 	m.indexer = search.NewIndexer(&m.Finder)
 	m.Deadlines = read.NewDeadlines(s, &m.flusher.ended)
 	m.ArchiveReader = read.NewArchiveReader(s, m.Flush)
@@ -98,9 +102,12 @@ func newMachine(cfg Config) *Machine {
 func (m *Machine) take(st *stored.Store, res *stored.Resident) {
 	m.state.Adopt(st, res, m.cfg.TailCacheBytes)
 	m.flusher.ended.Whole.Store(false)
-	m.state.Index.TouchAll()
-	m.applied.Set(res.Meta.Index)
-	m.flushes.Set(res.Meta.Index)
+	m.index.TouchAll()
+	m.projections.Reset()
+	m.hashes = new(pastHashes)
+	m.hashes.add(res.Meta.Index, res.Meta.StateHash)
+	m.applied.set(res.Meta.Index)
+	m.flushes.set(res.Meta.Index)
 }
 
 // Close flushes everything that was applied and closes the store. It is safe to call twice. Raft must be shut down
@@ -115,8 +122,8 @@ func (m *Machine) Close() error {
 		return nil
 	}
 	m.state.StopLocked(state.ErrClosed)
-	m.applied.Fail()
-	m.flushes.Fail()
+	m.applied.fail()
+	m.flushes.fail()
 	m.watches.WakeAll()
 	st := m.state.Store
 	m.state.Store = nil
@@ -133,17 +140,17 @@ func (m *Machine) Close() error {
 const closePatience = 5 * time.Second
 
 // Applied returns the index of the last applied entry. Invariant: Flushed <= Applied.
-func (m *Machine) Applied() uint64 { return m.applied.Get() }
+func (m *Machine) Applied() uint64 { return m.applied.get() }
 
 // Flushed returns the applied index of the state in Badger.
-func (m *Machine) Flushed() uint64 { return m.flushes.Get() }
+func (m *Machine) Flushed() uint64 { return m.flushes.get() }
 
 // AppliedAtOpen returns the applied index that [Open] found. The log is replayed from there.
 func (m *Machine) AppliedAtOpen() uint64 { return m.opened }
 
 // WaitApplied returns once the entry at index has been applied.
 func (m *Machine) WaitApplied(ctx context.Context, index uint64) error {
-	return m.applied.Wait(ctx, index)
+	return m.applied.wait(ctx, index)
 }
 
 // Flush returns when everything that was applied before the call is in Badger.
@@ -151,7 +158,7 @@ func (m *Machine) Flush(ctx context.Context) error {
 	index := m.Applied()
 	for done := m.Flushed(); done < index; done = m.Flushed() {
 		m.flusher.hurry() // again, if an already frozen overlay was written first
-		if err := m.flushes.Wait(ctx, done+1); err != nil {
+		if err := m.flushes.wait(ctx, done+1); err != nil {
 			return err
 		}
 	}
@@ -203,14 +210,3 @@ func (m *Machine) Clock() event.Clock { return m.state.Clock() }
 func (m *Machine) UpdateIndex(ctx context.Context) error {
 	return m.state.NoteDamage(m.indexer.Round(ctx))
 }
-
-// StateHash returns the rolling hash of everything applied, and its index. If two nodes have the same index and
-// different hashes, one of them is wrong.
-func (m *Machine) StateHash() (index, hash uint64) {
-	mt := m.state.Meta()
-	return mt.Index, mt.StateHash
-}
-
-// StateHashAt returns the state hash after the entry at index. known is false for entries that are not applied yet, for
-// very old ones, and for entries from before the state was opened or restored.
-func (m *Machine) StateHashAt(index uint64) (hash uint64, known bool) { return m.state.HashAt(index) }

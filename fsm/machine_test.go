@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -251,9 +250,9 @@ func tempDirs(t *testing.T) func() string {
 
 // settle returns when the flusher has done its current tasks.
 func (m *machine) settle() {
-	done := make(chan struct{})
-	m.state.Tasks <- state.Task{Store: m.state.Store, Do: func() error { close(done); return nil }}
-	<-done
+	if err := m.state.Tasks.Await(context.Background(), m.state.Store, func() error { return nil }); err != nil {
+		panic(err)
+	}
 }
 
 func (m *machine) bytesUnder(t tb, kind byte) (n int) {

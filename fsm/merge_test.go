@@ -36,7 +36,7 @@ func TestWrittenOnce(t *testing.T) {
 			if err != nil || len(keys) != want {
 				t.Errorf("run %s has %d keys of kind %c, want %d: %v", run, len(keys), kind, want, err)
 			}
-			r.Release()
+			r.Close()
 		}
 	}
 }

@@ -23,7 +23,7 @@ type metrics struct {
 	dropped      prometheus.Counter
 }
 
-func newMetrics(reg prometheus.Registerer, s *state.State) *metrics {
+func newMetrics(reg prometheus.Registerer, s *state.State, index *search.Index) *metrics {
 	m := &metrics{
 		applySeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "runlog_apply_seconds", Help: "Time to apply one Raft entry.", Buckets: prometheus.ExponentialBuckets(10e-6, 4, 8)}),
@@ -49,10 +49,10 @@ func newMetrics(reg prometheus.Registerer, s *state.State) *metrics {
 		reg.MustRegister(
 			prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 				Name: "runlog_index_pending_runs", Help: "Ended runs that the search index does not have yet. Searches and statistics read their events.",
-			}, func() float64 { return float64(search.UnindexedRuns(s)) }),
+			}, func() float64 { return float64(search.UnindexedRuns(s, index)) }),
 			prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 				Name: "runlog_index_bytes", Help: "Size of the files of the search index.",
-			}, func() float64 { return float64(search.IndexBytes(s)) }))
+			}, func() float64 { return float64(search.IndexBytes(index)) }))
 	}
 	return m
 }

@@ -78,7 +78,7 @@ func TestRetentionIsAsked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.Release()
+	defer r.Close()
 	if mv, hv := version(stored.MetaKey), version(stored.LogKey(stored.KeyHead, r.SID)); mv != stored.MetaVersion || hv != stored.HeadVersion {
 		t.Fatalf("meta of version %d, head of version %d", mv, hv)
 	}
@@ -234,7 +234,7 @@ func TestDamagedRunBlocksNoPurge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Release()
+	r.Close()
 	if err := m.state.Store.Update(func(txn *badger.Txn) error { return txn.Set(stored.LogKey(stored.KeyHead, r.SID), []byte("damaged")) }); err != nil {
 		t.Fatal(err)
 	}

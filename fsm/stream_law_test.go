@@ -350,13 +350,10 @@ func (m *machine) holds(t *rapid.T, mod *model) {
 // streamMessages reads a stream even if its time is over.
 func (m *machine) streamMessages(t *rapid.T, s *stored.Stream, from event.Offset) []string {
 	t.Helper()
-	logs, err := m.state.LogsOf(s)
+	_, parts, err := m.state.ReadStream(func() (*stored.Stream, error) { return s, nil })
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.state.Mu.RLock()
-	parts := m.state.PartsOf(logs, s)
-	m.state.Mu.RUnlock()
 	defer parts.Close()
 	got := []string{}
 	err = parts.Each(context.Background(), from, func(r event.Record) bool {

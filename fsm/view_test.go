@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
 )
@@ -142,7 +141,7 @@ func TestDeletedWhileRead(t *testing.T) {
 	defer m.close(t)
 	reads := map[string]func(f func(event.Record) bool) error{}
 	for _, name := range []event.StreamName{"s", "f", "g"} {
-		_, parts, err := m.state.ReadStream(name)
+		_, parts, err := m.state.ReadStream(func() (*stored.Stream, error) { return m.state.FindStream(name) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -153,13 +152,8 @@ func TestDeletedWhileRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer run.Release()
+	defer run.Close()
 	reads["run"] = func(f func(event.Record) bool) error { return run.Each(t.Context(), 0, f) }
-	thread, err := read.NewThreadMoment(m.state, "t")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer thread.Close()
 
 	m.do(t, event.DeleteStream{Name: "g"}, event.DeleteStream{Name: "f"}, event.DeleteStream{Name: "s"}, event.DeleteRun{Run: "ended"})
 	m.flushNow(t)
@@ -179,10 +173,6 @@ func TestDeletedWhileRead(t *testing.T) {
 		if err := each(func(event.Record) bool { n++; return true }); err != nil || n != want[what] {
 			t.Errorf("%s: %d records, want %d; %v", what, n, want[what], err)
 		}
-	}
-	all, err := thread.ViewInterrupts(t.Context(), nil)
-	if err != nil || len(all) != 1 || len(all[0].Interrupt) == 0 {
-		t.Errorf("interrupts %+v, %v", all, err)
 	}
 	for what, read := range m.readers(t.Context()) {
 		if err := read(); errors.Is(err, stored.ErrDamaged) {

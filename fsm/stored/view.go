@@ -10,7 +10,7 @@ import (
 // are removed later stay readable through it.
 //
 // Badger begins no transaction while it syncs a commit. So code that holds the state's lock must not begin a transaction.
-// The state always has a view ready for it: see [layers.latest].
+// The state always has a view ready for it.
 type View struct {
 	Store *Store
 	Txn   *badger.Txn // only read; Badger allows any number of readers and iterators on it
@@ -32,7 +32,7 @@ func (v *View) Retire() {
 	}
 }
 
-// Hold adds a user, who calls close. The store stays open until then.
+// Hold adds a user, who calls Close. The store stays open until then.
 func (v *View) Hold() *View {
 	v.Store.Hold()
 	v.users.Add(1)

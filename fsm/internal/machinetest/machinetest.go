@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"math"
+	"reflect"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
-	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 )
 
@@ -56,7 +56,12 @@ func OpenWith(t TB, cfg fsm.Config) *Machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Machine{m, read.StateOf(&m.RunReader), cfg}
+	// A function of fsm that returned the state would make all of it public.
+	field := reflect.ValueOf(m).Elem().FieldByName("state")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[*state.State]() {
+		t.Fatal("fsm.Machine has no field state of type *state.State")
+	}
+	return &Machine{m, (*state.State)(field.UnsafePointer()), cfg}
 }
 
 // OpenCurrent opens a machine in memory, at the level of a new cluster.

@@ -33,7 +33,7 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 	if err != nil {
 		return out, false, err
 	}
-	defer releaseAll(all)
+	defer closeAll(all)
 	runs, missing := chainTo(all, id, true)
 	if runs = heard(runs, id); len(runs) == 0 {
 		return out, false, state.ErrThreadChanged // the run was deleted a moment ago
@@ -62,7 +62,7 @@ func (rd *ProjectionReader) readBranchCandidates(ctx context.Context, id event.R
 		return []*state.RunRead{s}, nil
 	}
 	thread := s.Run.Thread
-	s.Release()
+	s.Close()
 	return rd.readThread(ctx, thread)
 }
 
@@ -154,7 +154,7 @@ func (rd *ProjectionReader) newestBranchOnce(ctx context.Context, thread event.T
 	if err != nil {
 		return nil, err
 	}
-	defer releaseAll(all)
+	defer closeAll(all)
 	before := slices.DeleteFunc(inTurnOrder(heard(all, "")), func(s *state.RunRead) bool { return s.Run.Ordinal > end.Ordinal })
 	if len(before) == 0 {
 		return nil, nil

@@ -31,7 +31,7 @@ func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID
 		return out, err
 	}
 	present := s.Run
-	s.Release()
+	s.Close()
 	first, needed, err := earlierRunsBegin(ctx, rd.state, present)
 	if err != nil || !needed {
 		return out, err
@@ -40,7 +40,7 @@ func (rd *ProjectionReader) earlierStepsOnce(ctx context.Context, id event.RunID
 	if err != nil {
 		return out, err
 	}
-	defer releaseAll(all)
+	defer closeAll(all)
 	all = heard(all, id)
 	at := slices.IndexFunc(all, func(s *state.RunRead) bool { return s.Run.SID == present.SID })
 	if at < 0 {

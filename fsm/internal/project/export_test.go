@@ -12,7 +12,7 @@ import (
 
 const RunFoldCost = runFoldCost
 
-var ReleaseAll = releaseAll
+var CloseAll = closeAll
 
 func (rd *ProjectionReader) ReadThread(ctx context.Context, id event.ThreadID) ([]*state.RunRead, error) {
 	return rd.readThread(ctx, id)

@@ -24,31 +24,31 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 		return branch, nil, rd.state.NoteDamage(err)
 	}
 	run := s.Run
-	s.Release()
+	s.Close()
 	if run.Ordinal == 0 { // most threads have only one run
 		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
 		return branch, func() {}, err
 	}
-	var kept *state.ThreadTranscripts
-	if err := rd.state.Look(func() error { kept = rd.state.Cache.Transcripts; return nil }); err != nil {
+	var kept *threadTranscripts
+	if err := rd.state.Look(func() error { kept = rd.cache.transcripts; return nil }); err != nil {
 		return branch, nil, err
 	}
 	deleted, err := rd.deletedRuns(run.Thread)
 	if err != nil {
 		return branch, nil, rd.state.NoteDamage(err)
 	}
-	key, end := state.TranscriptKey{Thread: run.Thread, Branch: true}, event.ThreadCursor{Ordinal: run.Ordinal, Offset: at}
-	t := kept.Take(key)
+	key, end := transcriptKey{thread: run.Thread, branch: true}, event.ThreadCursor{Ordinal: run.Ordinal, Offset: at}
+	t := kept.take(key)
 	if t == nil {
 		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
 		return branch, func() {}, err
 	}
-	release = func() { kept.GiveBack(key, t) }
-	if t.Deleted == deleted && t.Fold != nil && read.CompareCursors(t.At, end) <= 0 {
+	release = func() { kept.giveBack(key, t) }
+	if t.deleted == deleted && t.fold != nil && read.CompareCursors(t.at, end) <= 0 {
 		if continued, err := rd.continueBranch(ctx, t, run, at); err != nil {
-			t.Fold = nil // it can be incomplete. The read below says whether the error lasts
+			t.fold = nil // it can be incomplete. The read below says whether the error lasts
 		} else if continued {
-			return projection.ThreadFold{Folds: []projection.Fold{t.Fold}, Runs: t.Branch.Runs, Missing: t.Branch.Missing}, release, nil
+			return projection.ThreadFold{Folds: []projection.Fold{t.fold}, Runs: t.branch.runs, Missing: t.branch.missing}, release, nil
 		}
 	}
 	release()
@@ -56,13 +56,13 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	if err != nil || !settled {
 		return branch, func() {}, err
 	}
-	if t = kept.Take(key); t == nil {
+	if t = kept.take(key); t == nil {
 		return branch, func() {}, nil
 	}
 	// If a run was deleted meanwhile, the next reader finds another number, and begins again.
-	if t.Deleted != deleted || t.Fold == nil || read.CompareCursors(t.At, end) <= 0 {
-		t.Fold, t.At, t.Begun, t.Deleted = branch.Folds[0], end, true, deleted
-		t.Branch = state.KeptBranch{Head: run.SID, Runs: branch.Runs, Missing: branch.Missing}
+	if t.deleted != deleted || t.fold == nil || read.CompareCursors(t.at, end) <= 0 {
+		t.fold, t.at, t.begun, t.deleted = branch.Folds[0], end, true, deleted
+		t.branch = keptBranch{head: run.SID, runs: branch.Runs, missing: branch.Missing}
 	}
 	return branch, release, nil
 }
@@ -80,13 +80,13 @@ func isSettled(all, chain []*state.RunRead) bool {
 
 // continueBranch processes the events between a kept branch and an offset of a run. It reports false, and changes nothing, if the branch
 // of that run may not begin with the kept one, or is not settled.
-func (rd *ProjectionReader) continueBranch(ctx context.Context, t *state.ThreadTranscript, run *stored.Run, at event.Offset) (bool, error) {
-	later, complete, err := rd.readFrom(run.Thread, t.At.Ordinal)
-	defer releaseAll(later)
-	if err != nil || !complete || len(later) == 0 || later[0].Run.SID != t.Branch.Head {
+func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscript, run *stored.Run, at event.Offset) (bool, error) {
+	later, complete, err := rd.readFrom(run.Thread, t.at.Ordinal)
+	defer closeAll(later)
+	if err != nil || !complete || len(later) == 0 || later[0].Run.SID != t.branch.head {
 		return false, err
 	}
-	if slices.ContainsFunc(later[1:], func(s *state.RunRead) bool { return s.Run.RetryOf() != "" || s.Run.ID == t.Branch.Missing }) {
+	if slices.ContainsFunc(later[1:], func(s *state.RunRead) bool { return s.Run.RetryOf() != "" || s.Run.ID == t.branch.missing }) {
 		return false, nil // such a run can have its place anywhere in the branch
 	}
 	chain, _ := chainTo(later, run.ID, true)
@@ -100,19 +100,19 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *state.ThreadT
 			to = at
 		}
 		if i > 0 {
-			t.At, t.Begun = event.ThreadCursor{Ordinal: s.Run.Ordinal}, false
+			t.at, t.begun = event.ThreadCursor{Ordinal: s.Run.Ordinal}, false
 		}
-		noteArchived(t, s)
-		if err := extend(ctx, t, s, to); err != nil {
+		t.noteArchived(s)
+		if err := t.extend(ctx, s, to); err != nil {
 			return false, err
 		}
 	}
-	t.Branch.Head, t.Branch.Runs = run.SID, append(t.Branch.Runs[:len(t.Branch.Runs)-1], threadRuns(chain)...)
-	t.Branch.Runs[len(t.Branch.Runs)-1].Tail = at
+	t.branch.head, t.branch.runs = run.SID, append(t.branch.runs[:len(t.branch.runs)-1], threadRuns(chain)...)
+	t.branch.runs[len(t.branch.runs)-1].Tail = at
 	return true, nil
 }
 
-// readFrom opens the runs of a thread from a place on. complete is false if they are too many. The caller releases them, also after an error.
+// readFrom opens the runs of a thread from a place on. complete is false if they are too many. The caller closes them, also after an error.
 func (rd *ProjectionReader) readFrom(thread event.ThreadID, from event.Ordinal) (runs []*state.RunRead, complete bool, err error) {
 	for n := from; n <= from+maxLaterRuns; n++ {
 		s, left, err := rd.state.ReadPlace(thread, n)

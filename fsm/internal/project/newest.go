@@ -16,37 +16,37 @@ import (
 //
 // If the cursor's run was deleted since the view, the error is [event.ErrRunNotFound].
 func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (transcript projection.Fold, release func(), err error) {
-	var kept *state.ThreadTranscripts
+	var kept *threadTranscripts
 	var archived bool
-	if err := rd.state.Look(func() error { kept, archived = rd.state.Cache.Transcripts, rd.state.Archive.Packs > 0; return nil }); err != nil {
+	if err := rd.state.Look(func() error { kept, archived = rd.cache.transcripts, rd.state.Archive.Packs > 0; return nil }); err != nil {
 		return nil, nil, err
 	}
 	separate := func() (projection.Fold, func(), error) {
 		transcript, _, err := rd.foldThreadTo(ctx, id, before)
 		return transcript, func() {}, rd.state.NoteDamage(err)
 	}
-	key := state.TranscriptKey{Thread: id}
-	t := kept.Take(key)
+	key := transcriptKey{thread: id}
+	t := kept.take(key)
 	if t == nil {
 		return separate()
 	}
 	deleted, err := rd.deletedRuns(id)
-	if err == nil && t.Fold != nil && t.Deleted == deleted {
-		if read.CompareCursors(before, t.At) < 0 { // a newer view was read in between
-			kept.GiveBack(key, t)
+	if err == nil && t.fold != nil && t.deleted == deleted {
+		if read.CompareCursors(before, t.at) < 0 { // a newer view was read in between
+			kept.giveBack(key, t)
 			return separate()
 		}
 		err = rd.advance(ctx, id, t, before)
 	} else if err == nil {
-		t.Waiting.Store(archived)
+		t.waiting.Store(archived)
 		err = rd.startTranscript(ctx, id, t, before, deleted)
 	}
 	if err != nil {
-		t.Fold = nil // it can be incomplete
-		kept.GiveBack(key, t)
+		t.fold = nil // it can be incomplete
+		kept.giveBack(key, t)
 		return nil, nil, rd.state.NoteDamage(err)
 	}
-	return t.Fold, func() { kept.GiveBack(key, t) }, nil
+	return t.fold, func() { kept.giveBack(key, t) }, nil
 }
 
 // deletedRuns returns how many runs of the thread were deleted. While this number is the same, the thread's ended runs
@@ -62,13 +62,13 @@ func (rd *ProjectionReader) deletedRuns(id event.ThreadID) (n uint64, err error)
 
 // startTranscript computes the transcript from the stored checkpoints. deleted is the number of deleted runs before
 // that.
-func (rd *ProjectionReader) startTranscript(ctx context.Context, id event.ThreadID, t *state.ThreadTranscript, before event.ThreadCursor, deleted uint64) (err error) {
-	if t.Fold, t.Begun, err = rd.foldThreadTo(ctx, id, before); err != nil {
+func (rd *ProjectionReader) startTranscript(ctx context.Context, id event.ThreadID, t *threadTranscript, before event.ThreadCursor, deleted uint64) (err error) {
+	if t.fold, t.begun, err = rd.foldThreadTo(ctx, id, before); err != nil {
 		return err
 	}
-	t.At, t.Deleted = before, deleted
+	t.at, t.deleted = before, deleted
 	if now, err := rd.deletedRuns(id); err != nil || now != deleted {
-		t.Deleted = 1<<64 - 1 // it is not known whether the fold has the deleted run, so it serves only this reader
+		t.deleted = 1<<64 - 1 // it is not known whether the fold has the deleted run, so it serves only this reader
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.Threa
 	if err != nil {
 		return nil, false, err
 	}
-	defer releaseAll(all)
+	defer closeAll(all)
 	runs := all
 	for len(runs) > 0 && runs[len(runs)-1].Run.Ordinal > before.Ordinal {
 		runs = runs[:len(runs)-1]
@@ -122,15 +122,15 @@ func (rd *ProjectionReader) foldThreadToOnce(ctx context.Context, id event.Threa
 }
 
 // advance processes the events between the transcript's position and a cursor.
-func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *state.ThreadTranscript, before event.ThreadCursor) error {
+func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *threadTranscript, before event.ThreadCursor) error {
 	var ahead read.ThreadPrefetch
 	for {
-		last := t.At.Ordinal == before.Ordinal
-		s, _, err := rd.state.ReadPlace(id, t.At.Ordinal)
+		last := t.at.Ordinal == before.Ordinal
+		s, _, err := rd.state.ReadPlace(id, t.at.Ordinal)
 		if err != nil {
 			return err
 		}
-		if s == nil && (t.Begun || last && before.Offset > 0) {
+		if s == nil && (t.begun || last && before.Offset > 0) {
 			return event.ErrRunNotFound // deleted a moment ago
 		}
 		if s != nil {
@@ -138,49 +138,49 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *s
 			if last {
 				to = before.Offset
 			}
-			noteArchived(t, s)
-			if err = ahead.Before(ctx, s, t.At.Offset); err == nil {
-				err = extend(ctx, t, s, to)
+			t.noteArchived(s)
+			if err = ahead.Before(ctx, s, t.at.Offset); err == nil {
+				err = t.extend(ctx, s, to)
 			}
-			s.Release()
+			s.Close()
 		}
 		if err != nil || last {
 			return err
 		}
-		t.At, t.Begun = event.ThreadCursor{Ordinal: t.At.Ordinal + 1}, false
+		t.at, t.begun = event.ThreadCursor{Ordinal: t.at.Ordinal + 1}, false
 	}
 }
 
 // noteArchived sets t.Waiting if the rest of the run at the transcript's place is only in the archive. It leaves errors to the read.
-func noteArchived(t *state.ThreadTranscript, s *state.RunRead) {
-	if t.At.Offset < s.Run.Tail {
+func (t *threadTranscript) noteArchived(s *state.RunRead) {
+	if t.at.Offset < s.Run.Tail {
 		if archived, _ := s.Locate(); archived {
-			t.Waiting.Store(true)
+			t.waiting.Store(true)
 		}
 	}
 }
 
 // extend processes the events of the run at the transcript's place, up to an offset.
-func extend(ctx context.Context, t *state.ThreadTranscript, s *state.RunRead, to event.Offset) error {
+func (t *threadTranscript) extend(ctx context.Context, s *state.RunRead, to event.Offset) error {
 	if to > s.Run.Tail {
 		return &event.OffsetOutOfRange{Offset: to, Tail: s.Run.Tail}
 	}
 	if s.Run.Dispatch.Unheard() { // it was skipped, because no cursor comes after a queued run
-		t.At.Offset = to
+		t.at.Offset = to
 		return nil
 	}
-	if !t.Begun {
-		projection.BeginRun(t.Fold, s.Run.ID)
-		projection.NumberRun(t.Fold, uint64(s.Run.Ordinal)+1)
-		t.Begun = true
+	if !t.begun {
+		projection.BeginRun(t.fold, s.Run.ID)
+		projection.NumberRun(t.fold, uint64(s.Run.Ordinal)+1)
+		t.begun = true
 	}
-	if t.At.Offset == to {
+	if t.at.Offset == to {
 		return nil
 	}
-	err := s.Each(ctx, t.At.Offset, func(r event.Record) bool {
-		t.Fold.Apply(r)
-		t.At.Offset = r.Offset + 1
-		return t.At.Offset < to
+	err := s.Each(ctx, t.at.Offset, func(r event.Record) bool {
+		t.fold.Apply(r)
+		t.at.Offset = r.Offset + 1
+		return t.at.Offset < to
 	})
 	return err
 }

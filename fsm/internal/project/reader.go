@@ -17,13 +17,14 @@ import (
 // goroutine.
 type ProjectionReader struct {
 	state       *state.State
+	cache       *Cache
 	checkpoints *checkpoints
 }
 
 // NewProjectionReader returns a reader of the projections of s. It leaves at least checkpointBytes of records between two
 // checkpoints, and counts the checkpoints in written.
-func NewProjectionReader(s *state.State, checkpointBytes int, written prometheus.Counter, log *slog.Logger) ProjectionReader {
-	return ProjectionReader{s, &checkpoints{every: checkpointBytes, tasks: s.Tasks, log: log, left: written}}
+func NewProjectionReader(s *state.State, cache *Cache, checkpointBytes int, written prometheus.Counter, log *slog.Logger) ProjectionReader {
+	return ProjectionReader{s, cache, &checkpoints{every: checkpointBytes, tasks: s.Tasks, log: log, left: written}}
 }
 
 // Project computes a projection from a run's events before offset at, or from all events if at is nil. It returns the
@@ -59,7 +60,7 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 	if err != nil {
 		return nil, 0, err
 	}
-	defer s.Release()
+	defer s.Close()
 	to := s.Run.Tail
 	if at != nil {
 		if *at > to {
@@ -75,7 +76,7 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 	if err != nil {
 		return nil, 0, err
 	}
-	defer releaseAll(before)
+	defer closeAll(before)
 	runs := append(heard(before, ""), s)
 	state.PauseTogether(runs...)
 	fold, err := rd.foldRuns(ctx, runs, kind, to)

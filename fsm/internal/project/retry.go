@@ -144,7 +144,7 @@ func (rd *RetryReader) withRetry(ctx context.Context, id event.RunID, use func(e
 	if err != nil {
 		return rd.state.NoteDamage(err)
 	}
-	defer s.Release()
+	defer s.Close()
 	return rd.withChain(ctx, s.Run.RetryOf(), func(log *earlierLog, chain []*earlier.Run) error {
 		retry := earlierRun(s.Run)
 		log.reads[retry] = s
@@ -164,7 +164,7 @@ func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(*
 		if err != nil {
 			return rd.state.NoteDamage(err)
 		}
-		defer s.Release()
+		defer s.Close()
 		if !s.Run.Failed() {
 			return &event.NotRetryable{Reason: event.RetryStatus}
 		}

@@ -29,7 +29,7 @@ func (rd *ProjectionReader) RunAt(ctx context.Context, id event.RunID, at event.
 	if err != nil {
 		return event.Run{}, err
 	}
-	defer s.Release()
+	defer s.Close()
 	if at > s.Run.Tail {
 		return event.Run{}, &event.OffsetOutOfRange{Offset: at, Tail: s.Run.Tail}
 	}

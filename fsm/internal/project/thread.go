@@ -34,7 +34,7 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 	if err != nil {
 		return out, err
 	}
-	defer releaseAll(runs)
+	defer closeAll(runs)
 	if head != "" {
 		if runs, out.Missing = chainTo(runs, head, false); len(runs) == 0 {
 			return projection.ThreadFold{}, rd.headError(head)
@@ -57,14 +57,14 @@ func (rd *ProjectionReader) foldThreadOnce(ctx context.Context, thread event.Thr
 // headError returns the error for a head that is not in the thread: deleted or unknown.
 func (rd *ProjectionReader) headError(head event.RunID) error {
 	if s, found := rd.state.ReadRun(head); found == nil {
-		s.Release()
+		s.Close()
 	} else if errors.Is(found, event.ErrRunDeleted) {
 		return found
 	}
 	return event.ErrRunNotFound
 }
 
-// readThread opens all runs of a thread at one moment, in order of creation. The caller releases them.
+// readThread opens all runs of a thread at one moment, in order of creation. The caller closes them.
 func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadID) ([]*state.RunRead, error) {
 	flushed := rd.state.FlushedIndex()
 	listed := make(map[stored.StreamID]*stored.Run)
@@ -106,7 +106,7 @@ func (rd *ProjectionReader) readThread(ctx context.Context, thread event.ThreadI
 	return runs, nil
 }
 
-// threadBefore opens the runs of s's thread that were created before s. The caller releases them.
+// threadBefore opens the runs of s's thread that were created before s. The caller closes them.
 func (rd *ProjectionReader) threadBefore(ctx context.Context, s *state.RunRead) ([]*state.RunRead, error) {
 	runs, err := rd.readThread(ctx, s.Run.Thread)
 	if err != nil {
@@ -116,7 +116,7 @@ func (rd *ProjectionReader) threadBefore(ctx context.Context, s *state.RunRead) 
 	for n < len(runs) && slices.Compare(runs[n].Run.SID[:], s.Run.SID[:]) < 0 {
 		n++
 	}
-	releaseAll(runs[n:])
+	closeAll(runs[n:])
 	return runs[:n:n], nil
 }
 
@@ -126,8 +126,8 @@ func heard(runs []*state.RunRead, named event.RunID) []*state.RunRead {
 	return slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return s.Run.Dispatch.Unheard() && s.Run.ID != named })
 }
 
-func releaseAll(runs []*state.RunRead) {
+func closeAll(runs []*state.RunRead) {
 	for _, s := range runs {
-		s.Release()
+		s.Close()
 	}
 }

@@ -188,7 +188,7 @@ func TestThreadIsNotFoldedAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer project.ReleaseAll(all)
+		defer project.CloseAll(all)
 		i, from, fold := m.NearestCheckpoint(all, kind)
 		perRun := int(all[0].Run.Bytes) + project.RunFoldCost
 		if left := (runs - i) * perRun; left > fold.Size()/2+2*perRun+m.Config.CheckpointBytes {
@@ -226,7 +226,7 @@ func TestDeletedRunLeavesNoThreadCheckpoint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer project.ReleaseAll(early)
+	defer project.CloseAll(early)
 	m.Do(event.DeleteRun{Run: "r0"})
 	m.FlushNow(t)
 	s := m.State

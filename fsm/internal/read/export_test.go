@@ -31,3 +31,5 @@ func ThreadsPage(ctx context.Context, s *state.State, prefix string, limit int, 
 	}
 	return l.read(ctx, s)
 }
+
+var ViewInterrupts = (*ThreadMoment).viewInterrupts

@@ -13,8 +13,8 @@ func (rd *RunReader) RunHead(_ context.Context, id event.RunID) (event.Run, erro
 	if err != nil {
 		return event.Run{}, err
 	}
-	defer s.Release()
-	return *rd.state.ViewOf(s.Run), nil
+	defer s.Close()
+	return *viewOf(rd.state, s.Run), nil
 }
 
 // ThreadEnd returns the cursor of [ThreadReader.Thread]. It reads no event, so it never waits for the archive.

@@ -55,7 +55,7 @@ func headUnlessDeleted(s *state.State, id event.RunID) (*stored.Run, error) {
 	if read == nil {
 		return nil, err
 	}
-	defer read.Release()
+	defer read.Close()
 	return read.Run, nil
 }
 
@@ -138,9 +138,9 @@ func listedInterrupt(ctx context.Context, s *state.State, asker *stored.Run, i *
 	return v, nil
 }
 
-// ViewInterrupts returns the interrupts that the runs of the chain asked, in the order in which they were asked. If
+// viewInterrupts returns the interrupts that the runs of the chain asked, in the order in which they were asked. If
 // chain is nil, it returns all.
-func (t *ThreadMoment) ViewInterrupts(ctx context.Context, chain map[stored.StreamID]bool) ([]event.Interrupt, error) {
+func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.StreamID]bool) ([]event.Interrupt, error) {
 	all, err := t.AllInterrupts()
 	if err != nil {
 		return nil, err

@@ -72,7 +72,7 @@ func (rd *LeaseReader) ClosingBytes(ctx context.Context, id event.RunID, status 
 	if err != nil {
 		return 0, err
 	}
-	defer s.Release()
+	defer s.Close()
 	return s.Run.ClosingBytes(status, rd.state.Level()), nil
 }
 

@@ -110,7 +110,7 @@ func (p *PackWriter) writeRun(ctx context.Context, packed *event.PackedRun) (end
 	if err != nil {
 		return 0, err
 	}
-	defer s.Release()
+	defer s.Close()
 	whole := projection.NewWholeRun(uint64(s.Run.Ordinal)+1, p.maxFoldBytes)
 	var terminal []byte
 	err = p.writeBlocks(ctx, s, packed, s.Unwrapping(func(r event.Record) bool {
@@ -176,7 +176,7 @@ func (p *PackWriter) writeBlocks(ctx context.Context, s *state.RunRead, packed *
 }
 
 // open opens an ended run as Badger has it. A run that only forks keep gets a head with nothing but its log. archived
-// is the run's pointer, also if this node has a copy. The caller releases the run.
+// is the run's pointer, also if this node has a copy. The caller closes the run.
 func (p *PackWriter) open(sid stored.StreamID) (s *state.RunRead, archived *stored.Pointer, err error) {
 	err = p.state.ViewStored(func(v *stored.View) error {
 		r, err := stored.LiveRun(v.Txn, sid)

@@ -82,7 +82,7 @@ func (t *ThreadPrefetch) Before(ctx context.Context, s *state.RunRead, from even
 		later, left, err := s.State.ReadPlace(s.Run.Thread, t.next)
 		if later != nil {
 			err = p.add(later, 0)
-			later.Release()
+			later.Close()
 		}
 		if err != nil {
 			return err
@@ -109,14 +109,14 @@ func (w *wantedEvents) add(ctx context.Context, r *stored.Run, log state.LogRead
 	log.Hold()
 	s := &state.RunRead{Run: r, LogRead: log}
 	if archived, err := s.Locate(); err != nil {
-		s.Release()
+		s.Close()
 		return err
 	} else if archived {
 		s.Pause()
 		*w = append(*w, wantedEvent{s, offset, use})
 		return nil
 	}
-	defer s.Release()
+	defer s.Close()
 	return wantedEvent{s, offset, use}.read(ctx)
 }
 
@@ -153,6 +153,6 @@ func (w wantedEvents) finish(ctx context.Context) error {
 
 func (w *wantedEvents) release() {
 	for _, e := range *w {
-		e.Release()
+		e.Close()
 	}
 }

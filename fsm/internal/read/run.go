@@ -5,6 +5,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -18,17 +19,14 @@ type RunReader struct {
 // NewRunReader returns a reader of the runs in s.
 func NewRunReader(s *state.State, w *state.Watches) RunReader { return RunReader{s, w} }
 
-// StateOf returns the state that rd reads. It is for tests: a machine shows its readers, but not its state.
-func StateOf(rd *RunReader) *state.State { return rd.state }
-
 // Run returns the current state of the run with that id.
 func (rd *RunReader) Run(ctx context.Context, id event.RunID) (event.Run, error) {
 	s, err := rd.state.ReadRun(id)
 	if err != nil {
 		return event.Run{}, err
 	}
-	defer s.Release()
-	v := []event.Run{*rd.state.ViewOf(s.Run)}
+	defer s.Close()
+	v := []event.Run{*viewOf(rd.state, s.Run)}
 	if err = AddTerminal(ctx, s, &v[0]); err == nil {
 		err = showPending(rd.state, v)
 	}
@@ -63,7 +61,7 @@ func (rd *RunReader) records(ctx context.Context, id event.RunID, from event.Off
 	if err != nil {
 		return event.Page{}, err
 	}
-	defer s.Release()
+	defer s.Close()
 	page, err := pageOf(ctx, s, from, maxRecords, maxBytes, of(s))
 	return page, rd.state.NoteDamage(err)
 }
@@ -109,3 +107,16 @@ func pageOf(ctx context.Context, s *state.RunRead, from event.Offset, maxRecords
 
 // eacher iterates over a log's records, beginning at an offset, until f returns false or the tail is reached.
 type eacher func(ctx context.Context, from event.Offset, f func(event.Record) bool) error
+
+// viewOf is [stored.Run.View] with the pause and the concurrency of the run's agent, and the state of its limit. The
+// caller must not hold the lock.
+func viewOf(s *state.State, r *stored.Run) *event.Run {
+	v, agents := r.View(), s.Agents.Load()
+	if state.ShowPause(s, v); stored.MayBeLimited(v) || stored.MayLackAPlace(v, agents) {
+		s.Mu.RLock()
+		defer s.Mu.RUnlock()
+		s.OpenRuns.ShowLimit(v)
+		s.OpenRuns.ShowConcurrency(v, agents)
+	}
+	return v
+}

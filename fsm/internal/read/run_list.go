@@ -60,7 +60,7 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 		if !matches(r, &q) || among != nil && among[r.ID] != r.Epoch {
 			return true
 		}
-		v := rd.state.ViewOf(r)
+		v := viewOf(rd.state, r)
 		if q.Wait != "" && v.Wait.For != q.Wait {
 			return true
 		}

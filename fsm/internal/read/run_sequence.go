@@ -17,7 +17,7 @@ type ListedRun struct {
 	archive state.ArchiveAccess
 }
 
-// Read opens the run, and returns nil if it was deleted a moment ago. The caller releases it. A run that is completely
+// Read opens the run, and returns nil if it was deleted a moment ago. The caller closes it. A run that is completely
 // in Badger is read through the lister's view. So a scan does not take the state's lock, and adds nothing to the caches.
 func (r ListedRun) Read(s *state.State) (*state.RunRead, error) {
 	if r.lister == nil {
@@ -78,7 +78,7 @@ func readBySID(s *state.State, sid stored.StreamID) (read *state.RunRead, err er
 		return read, err
 	}
 	if read.Run, err = stored.LiveRun(read.Txn, sid); read.Run == nil || err != nil {
-		read.Release()
+		read.Close()
 		return nil, err
 	}
 	read.LogHead = read.Run.LogHead
@@ -91,6 +91,6 @@ func ListedBySID(s *state.State, sid stored.StreamID) (ListedRun, error) {
 	if read == nil {
 		return ListedRun{}, err
 	}
-	read.Release()
+	read.Close()
 	return ListedRun{Run: read.Run}, nil
 }

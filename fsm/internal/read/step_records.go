@@ -50,7 +50,7 @@ func (rd *RunReader) StepRecords(ctx context.Context, id event.RunID, from event
 	if err != nil {
 		return event.StepRecordPage{}, err
 	}
-	defer s.Release()
+	defer s.Close()
 	page := event.StepRecordPage{Tail: s.Run.Tail}
 	if from > page.Tail {
 		return event.StepRecordPage{}, &event.OffsetOutOfRange{Offset: from, Tail: page.Tail}
@@ -79,14 +79,14 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 		case s == nil:
 			return page, false, nil
 		case at.Offset >= s.Run.Tail:
-			s.Release()
+			s.Close()
 			page.Next = event.ThreadCursor{Ordinal: at.Ordinal + 1}
 		case q.done():
-			s.Release()
+			s.Close()
 			return page, true, nil
 		default:
 			if err = ahead.Before(ctx, s, at.Offset); err != nil {
-				s.Release()
+				s.Close()
 				break
 			}
 			q.searchBytes -= placeSearchBytes
@@ -97,7 +97,7 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 			if page.Next.Offset >= s.Run.Tail {
 				page.Next = event.ThreadCursor{Ordinal: at.Ordinal + 1}
 			}
-			s.Release()
+			s.Close()
 			if errors.Is(err, state.ErrDeletedMeanwhile) {
 				err = nil // the next round skips the run
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
 )
 
 // StreamReader returns the state and the messages of plain streams. Each answer shows this node's state at one moment,
@@ -22,7 +23,7 @@ func NewStreamReader(s *state.State, w *state.Watches) StreamReader { return Str
 // none or its time is over, and event.ErrStreamGone if it was deleted while forks read it.
 func (rd *StreamReader) Stream(_ context.Context, name event.StreamName) (v event.Stream, err error) {
 	err = rd.state.Look(func() error {
-		s, err := rd.state.ReadableStream(name)
+		s, err := readableStream(rd.state, name)
 		if err == nil {
 			v = s.View(rd.state.ClocksNow())
 		}
@@ -51,7 +52,7 @@ func (rd *StreamReader) Messages(ctx context.Context, name event.StreamName, fro
 }
 
 func (rd *StreamReader) messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
-	s, parts, err := rd.state.ReadStream(name)
+	s, parts, err := rd.state.ReadStream(func() (*stored.Stream, error) { return readableStream(rd.state, name) })
 	if err != nil {
 		return event.StreamPage{}, rd.state.NoteDamage(err)
 	}
@@ -67,4 +68,18 @@ func (rd *StreamReader) messages(ctx context.Context, name event.StreamName, fro
 		return maxMessages > 0 && maxBytes > 0
 	})
 	return page, rd.state.NoteDamage(err)
+}
+
+// readableStream finds a stream, unless it is deleted or its time is over. The caller must hold the state's lock.
+func readableStream(s *state.State, name event.StreamName) (*stored.Stream, error) {
+	stream, err := s.FindStream(name)
+	switch {
+	case err != nil:
+		return nil, err
+	case stream.Gone:
+		return nil, event.ErrStreamGone
+	case stream.Overdue(s.ClocksNow()):
+		return nil, event.ErrStreamNotFound
+	}
+	return stream, nil
 }

@@ -110,7 +110,7 @@ func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q eve
 	if v.Runs, err = t.viewRuns(ctx, page.runs); err != nil {
 		return v, err
 	}
-	v.Interrupts, err = t.ViewInterrupts(ctx, chain)
+	v.Interrupts, err = t.viewInterrupts(ctx, chain)
 	return v, err
 }
 
@@ -163,7 +163,7 @@ func (t *ThreadMoment) viewRuns(ctx context.Context, runs []*stored.Run) (views 
 	views = slices.Grow(views, len(runs))[:len(runs)]
 	for i, r := range runs {
 		v := &views[i]
-		*v = *t.state.ViewOf(r)
+		*v = *viewOf(t.state, r)
 		v.Open = nil
 		if pending.show(v); v.Ended {
 			if err := t.want(ctx, r.SID, r.Terminal, func(raw []byte) { fillTerminal(v, raw) }); err != nil {

@@ -83,7 +83,7 @@ func completeThread(s *state.State, f *event.ThreadFilter, t *event.ThreadSummar
 	for n := head.Next; n > 0 && head.Live > 0 && err == nil; n-- {
 		var newest *state.RunRead
 		if newest, _, err = s.ReadPlace(t.ThreadID, n-1); newest != nil {
-			defer newest.Release()
+			defer newest.Close()
 			return newest.Run.Agent() == f.Agent, err
 		}
 	}

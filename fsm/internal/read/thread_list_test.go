@@ -13,7 +13,6 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/machinetest"
 	"github.com/runlog/runlog/fsm/internal/read"
-	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -93,13 +92,11 @@ func TestThreadsWithPrefix(t *testing.T) {
 // complete before.
 func indexThreads(t machinetest.TB, m *machinetest.Machine, most int) (did bool) {
 	t.Helper()
-	done := make(chan error, 1)
-	m.State.Tasks <- state.Task{Store: m.State.Store, Do: func() (err error) {
+	err := m.State.Tasks.Await(t.Context(), m.State.Store, func() (err error) {
 		did, err = m.State.Store.IndexThreads(most)
-		done <- err
-		return nil
-	}}
-	if err := <-done; err != nil {
+		return err
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return did

@@ -222,7 +222,7 @@ func (t *ThreadMoment) active(s stored.StreamID) (*event.Run, error) {
 			return nil, err
 		}
 	}
-	return t.state.ViewOf(r), nil
+	return viewOf(t.state, r), nil
 }
 
 // want passes one event of a run of the thread to use, unless the run was deleted. If the run is only in the archive,

@@ -58,7 +58,7 @@ func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, af
 			})
 		}
 		tail, ended := s.Run.Tail, s.Run.Ended()
-		s.Release()
+		s.Close()
 		if errors.Is(err, state.ErrDeletedMeanwhile) {
 			if page.Next.Ordinal == at.Ordinal {
 				at = page.Next

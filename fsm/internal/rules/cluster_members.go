@@ -74,7 +74,7 @@ func markOlderHosted(tx *transaction) error {
 		}
 		read := tx.state.OpenRun(r)
 		first, err := read.Record(context.Background(), 0)
-		read.Release()
+		read.Close()
 		if err != nil {
 			return err
 		}

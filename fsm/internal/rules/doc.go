@@ -1,4 +1,4 @@
-// Package rules decides how each command changes the state. Its only function is [Apply], and only package fsm calls it.
+// Package rules decides how each command changes the state. Its only exported function is [Apply], and only package fsm calls it.
 //
 // # What it may touch
 //

@@ -81,7 +81,7 @@ func setMetadata(tx *transaction, r *stored.Run, metadata []byte) {
 }
 
 // touchIndex tells the readers of the index that a run was created, has ended, has other metadata or was deleted.
-func touchIndex(tx *transaction, r *stored.Run) { tx.state.Index.Touch(event.SID(r.SID)) }
+func touchIndex(tx *transaction, r *stored.Run) { tx.state.TouchIndex(event.SID(r.SID)) }
 
 // retainRun changes how long a run is kept after its end. r must be the active overlay's copy.
 func retainRun(tx *transaction, r *stored.Run, ms *int64) {

@@ -8,7 +8,7 @@ import (
 )
 
 // A fork reads the messages before its first own offset from its source's log. Nothing is copied. The state counts the
-// forks of each log (keySource). A deleted log keeps its messages until its last fork is deleted.
+// forks of each log ([stored.KeySource]). A deleted log keeps its messages until its last fork is deleted.
 
 // branchOff makes s a fork. It determines the offset at which s leaves its source.
 func branchOff(tx *transaction, s *stored.Stream, c *event.Fork) (event.Refusal, error) {

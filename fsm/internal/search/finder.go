@@ -22,6 +22,7 @@ type Settings struct {
 // be called from any goroutine.
 type Finder struct {
 	state     *state.State
+	index     *Index
 	settings  *Settings
 	pacer     *pacer
 	largeRuns chan struct{} // one element for each scan that reads a large run
@@ -29,10 +30,10 @@ type Finder struct {
 	sums      *threadSums
 }
 
-// NewFinder returns a finder for s. Its scans rest longer while applied grows.
-func NewFinder(s *state.State, settings *Settings, applied *state.WaitIndex) Finder {
+// NewFinder returns a finder for s and its index. Its scans rest longer while the applied index grows.
+func NewFinder(s *state.State, dir *Index, settings *Settings, applied func() uint64) Finder {
 	return Finder{
-		state: s, settings: settings, pacer: newPacer(applied, scanShare), largeRuns: make(chan struct{}, maxLargeRuns),
+		state: s, index: dir, settings: settings, pacer: newPacer(applied, scanShare), largeRuns: make(chan struct{}, maxLargeRuns),
 		tallies: newTallyCache(), sums: &threadSums{state: s},
 	}
 }

@@ -42,11 +42,11 @@ func (x *Indexer) newRebuild(p *pace) *rebuild {
 }
 
 // update rebuilds a slot if it lacks ended runs, or has many deleted ones. It returns up to where it has looked.
-func (r *rebuild) update(ctx context.Context, slot *state.IndexSlot) (event.SID, error) {
+func (r *rebuild) update(ctx context.Context, slot *indexSlot) (event.SID, error) {
 	notes, changes := &slot.Notes, slot.Changes()
-	r.fill, r.useArchive = true, !time.Now().Before(notes.RetryAt)
-	retry := notes.Unread > 0 && r.useArchive
-	if notes.Settled == changes && !retry {
+	r.fill, r.useArchive = true, !time.Now().Before(notes.retryAt)
+	retry := notes.unread > 0 && r.useArchive
+	if notes.settled == changes && !retry {
 		return slot.Last, nil
 	}
 	if slot.Size() > 0 {
@@ -54,30 +54,30 @@ func (r *rebuild) update(ctx context.Context, slot *state.IndexSlot) (event.SID,
 		if err != nil {
 			return slot.Last, err
 		}
-		notes.Runs, notes.Unread = rows-p.Dead+len(p.Others), min(notes.Unread, p.OthersEnded)
-		if p.OthersEnded == notes.Unread && !retry && p.Dead <= rows/4 {
-			notes.Settled = changes
+		notes.runs, notes.unread = rows-p.dead+len(p.others), min(notes.unread, p.othersEnded)
+		if p.othersEnded == notes.unread && !retry && p.dead <= rows/4 {
+			notes.settled = changes
 			return slot.Last, nil
 		}
 	}
-	done, err := r.replace(ctx, []*state.IndexSlot{slot})
+	done, err := r.replace(ctx, []*indexSlot{slot})
 	if err == nil {
-		notes.Settled = changes // if the slot has stayed
+		notes.settled = changes // if the slot has stayed
 	}
 	return done, err
 }
 
 // erase rebuilds a slot with a catalog if that has deleted runs.
-func (r *rebuild) erase(ctx context.Context, slot *state.IndexSlot) error {
+func (r *rebuild) erase(ctx context.Context, slot *indexSlot) error {
 	p, _, err := r.presence(ctx, slot)
-	if err == nil && p.Dead > 0 {
-		_, err = r.replace(ctx, []*state.IndexSlot{slot})
+	if err == nil && p.dead > 0 {
+		_, err = r.replace(ctx, []*indexSlot{slot})
 	}
 	return err
 }
 
-func (r *rebuild) presence(ctx context.Context, slot *state.IndexSlot) (p *state.Presence, rows int, err error) {
-	cat, err := r.finder.state.Index.Open(slot)
+func (r *rebuild) presence(ctx context.Context, slot *indexSlot) (p *presence, rows int, err error) {
+	cat, err := r.finder.index.Open(slot)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -87,10 +87,10 @@ func (r *rebuild) presence(ctx context.Context, slot *state.IndexSlot) (p *state
 
 // replace replaces neighbours. Of a single slot without a catalog, it takes only the runs for one catalog. It returns up to
 // where it has looked.
-func (r *rebuild) replace(ctx context.Context, old []*state.IndexSlot) (event.SID, error) {
-	dir, last := r.finder.state.Index, old[len(old)-1].Last
+func (r *rebuild) replace(ctx context.Context, old []*indexSlot) (event.SID, error) {
+	dir, last := r.finder.index, old[len(old)-1].Last
 	blank := len(old) == 1 && old[0].Size() == 0
-	var slots []*state.IndexSlot
+	var slots []*indexSlot
 	done := old[0].After
 	for done != last && (len(slots) == 0 || !blank) {
 		slot, err := r.build(ctx, done, last)
@@ -103,30 +103,30 @@ func (r *rebuild) replace(ctx context.Context, old []*state.IndexSlot) (event.SI
 	}
 	if first := slots[0]; blank && done == last && first.Size() == 0 {
 		own, built := &old[0].Notes, &first.Notes
-		own.Runs, own.Unread, own.RetryAt, own.RetryPause = built.Runs, built.Unread, built.RetryAt, built.RetryPause
+		own.runs, own.unread, own.retryAt, own.retryPause = built.runs, built.unread, built.retryAt, built.retryPause
 		return last, nil
 	}
 	if done != last {
-		slots = append(slots, &state.IndexSlot{After: done, Last: last})
+		slots = append(slots, &indexSlot{After: done, Last: last})
 	}
 	dir.Replace(old, slots)
 	return done, nil
 }
 
 // planRetry says when the runs of a new slot are tried again that the archive has not given.
-func (r *rebuild) planRetry(built, old *state.SlotNotes) {
+func (r *rebuild) planRetry(built, old *slotNotes) {
 	switch {
-	case built.Unread == 0:
+	case built.unread == 0:
 	case r.useArchive:
-		built.RetryPause = min(max(2*old.RetryPause, r.firstPause), mostIndexPause)
-		built.RetryAt = time.Now().Add(built.RetryPause)
+		built.retryPause = min(max(2*old.retryPause, r.firstPause), mostIndexPause)
+		built.retryAt = time.Now().Add(built.retryPause)
 	default:
-		built.RetryAt, built.RetryPause = old.RetryAt, old.RetryPause
+		built.retryAt, built.retryPause = old.retryAt, old.retryPause
 	}
 }
 
 // build returns a slot with the first runs of a range. It has the whole range if all runs fit, unless that has no end.
-func (r *rebuild) build(ctx context.Context, after, last event.SID) (*state.IndexSlot, error) {
+func (r *rebuild) build(ctx context.Context, after, last event.SID) (*indexSlot, error) {
 	runs, more, err := r.firstRuns(ctx, after, last)
 	if err != nil {
 		return nil, err
@@ -143,18 +143,18 @@ func (r *rebuild) build(ctx context.Context, after, last event.SID) (*state.Inde
 	if r.full = more || taken < len(runs); r.full || last == index.End && b.Len()+unread > 0 {
 		last = event.SID(runs[taken-1].SID)
 	}
-	slot := &state.IndexSlot{After: after, Last: last}
+	slot := &indexSlot{After: after, Last: last}
 	if b.Len() > 0 {
 		catalog, err := b.Finish()
 		if err == nil {
-			slot, err = r.finder.state.Index.Write(after, last, catalog)
+			slot, err = r.finder.index.Write(after, last, catalog)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	slot.Notes.Runs, slot.Notes.Unread = taken, unread
-	slot.Notes.Rows.Store(int64(b.Len()))
+	slot.Notes.runs, slot.Notes.unread = taken, unread
+	slot.Notes.rows.Store(int64(b.Len()))
 	return slot, nil
 }
 

@@ -17,12 +17,12 @@ import (
 // ends, is patched or is deleted. It never reads the index.
 
 // presenceOf returns the presence of a slot with a catalog. It reads the heads of the runs only after a change.
-func presenceOf(ctx context.Context, s *state.State, slot *state.IndexSlot, cat *index.Catalog, pace *pace) (*state.Presence, error) {
+func presenceOf(ctx context.Context, s *state.State, slot *indexSlot, cat *index.Catalog, pace *pace) (*presence, error) {
 	changes := slot.Changes()
-	if p := slot.Notes.Presence.Load(); p != nil && p.Changes == changes {
+	if p := slot.Notes.presence.Load(); p != nil && p.changes == changes {
 		return p, nil
 	}
-	p := &state.Presence{Changes: changes, Live: index.NewSet(cat.Len()), Imported: index.NewSet(cat.Len()), Dead: cat.Len()}
+	p := &presence{changes: changes, live: index.NewSet(cat.Len()), imported: index.NewSet(cat.Len()), dead: cat.Len()}
 	for r, err := range runsBetween(ctx, s, slot.After, slot.Last) {
 		if err == nil {
 			err = pace.step(ctx)
@@ -32,23 +32,23 @@ func presenceOf(ctx context.Context, s *state.State, slot *state.IndexSlot, cat 
 		}
 		if row, ok := findRow(cat, r.Run); ok {
 			addRow(p, cat, row, r.Run)
-		} else if p.Others = append(p.Others, r.SID); r.Ended() {
-			p.OthersEnded++
+		} else if p.others = append(p.others, r.SID); r.Ended() {
+			p.othersEnded++
 		}
 	}
-	slot.Notes.Presence.Store(p)
-	slot.Notes.Rows.Store(int64(cat.Len() - p.Dead))
+	slot.Notes.presence.Store(p)
+	slot.Notes.rows.Store(int64(cat.Len() - p.dead))
 	return p, nil
 }
 
-func addRow(p *state.Presence, cat *index.Catalog, row int, r *stored.Run) {
-	p.Live.Add(row)
-	p.Dead--
+func addRow(p *presence, cat *index.Catalog, row int, r *stored.Run) {
+	p.live.Add(row)
+	p.dead--
 	if _, imported := event.ImportOf(r.Metadata); imported {
-		p.Imported.Add(row)
+		p.imported.Add(row)
 	}
 	if cat.Row(row).Listing == index.Listed {
-		p.Listed++
+		p.listed++
 	}
 }
 

@@ -83,7 +83,7 @@ func (x *Indexer) exclusively(ctx context.Context, f func() error) error {
 
 // update looks at the slots that have changed. It does not follow the runs that are created meanwhile.
 func (x *Indexer) update(ctx context.Context, p *pace) error {
-	dir := x.finder.state.Index
+	dir := x.finder.index
 	for after, more := (event.SID{}), true; more && after != index.End; {
 		if x.finder.settings.SpareDisk != nil && x.finder.settings.SpareDisk() < 2*fullCatalogBytes {
 			return nil // the node reports its disk
@@ -123,7 +123,7 @@ func (x *Indexer) sumThreads(ctx context.Context, r *rebuild) error {
 
 // merge joins neighbours while the older one has at most twice as many runs. So a run is copied only a few times.
 func (x *Indexer) merge(ctx context.Context, p *pace) error {
-	dir := x.finder.state.Index
+	dir := x.finder.index
 	for i := 0; i+2 < len(dir.Slots()); i++ { // the last slot stays without a catalog
 		err := x.exclusively(ctx, func() error {
 			slots := dir.Slots()
@@ -143,9 +143,9 @@ func (x *Indexer) merge(ctx context.Context, p *pace) error {
 	return nil
 }
 
-func mergeable(older, newer *state.IndexSlot) bool {
+func mergeable(older, newer *indexSlot) bool {
 	a, b := &older.Notes, &newer.Notes
-	return a.Runs <= 2*b.Runs && a.Runs+b.Runs <= index.MaxRows && a.Unread+b.Unread == 0 && older.Size()+newer.Size() <= fullCatalogBytes*3/4
+	return a.runs <= 2*b.runs && a.runs+b.runs <= index.MaxRows && a.unread+b.unread == 0 && older.Size()+newer.Size() <= fullCatalogBytes*3/4
 }
 
 // After fruitlessLookups runs that are not archived, strip gives up for stripPauses rounds.
@@ -156,23 +156,23 @@ const (
 
 // strip drops the words of runs that only the archive has, the oldest first, until the index has its allowed size.
 func (x *Indexer) strip(ctx context.Context, p *pace) error {
-	s := x.finder.state
-	excess, lookups := IndexBytes(s)-x.finder.settings.IndexBytes, 0
+	dir := x.finder.index
+	excess, lookups := IndexBytes(dir)-x.finder.settings.IndexBytes, 0
 	if excess <= 0 || time.Now().Before(x.nextStrip) {
 		return nil
 	}
-	for _, slot := range s.Index.Slots() {
+	for _, slot := range dir.Slots() {
 		if excess <= 0 {
 			return nil
 		}
-		if known := slot.Notes.Presence.Load(); known != nil && known.Listed == 0 || lookups >= fruitlessLookups {
+		if known := slot.Notes.presence.Load(); known != nil && known.listed == 0 || lookups >= fruitlessLookups {
 			continue
 		}
 		r := x.newRebuild(p)
 		err := x.exclusively(ctx, func() (err error) {
 			if r.stripped, err = r.archivedWithWords(slot, &lookups); len(r.stripped) > 0 && err == nil {
-				_, err = r.replace(ctx, []*state.IndexSlot{slot})
-				excess, lookups = IndexBytes(s)-x.finder.settings.IndexBytes, 0
+				_, err = r.replace(ctx, []*indexSlot{slot})
+				excess, lookups = IndexBytes(dir)-x.finder.settings.IndexBytes, 0
 			}
 			return err
 		})
@@ -185,7 +185,7 @@ func (x *Indexer) strip(ctx context.Context, p *pace) error {
 }
 
 // archivedWithWords returns the runs of a slot that only the archive has, and whose words the catalog has.
-func (r *rebuild) archivedWithWords(slot *state.IndexSlot, lookups *int) (map[stored.StreamID]bool, error) {
+func (r *rebuild) archivedWithWords(slot *indexSlot, lookups *int) (map[stored.StreamID]bool, error) {
 	cat, archived := r.catalogOf(slot), make(map[stored.StreamID]bool)
 	for i := 0; cat != nil && i < cat.Len(); i++ {
 		if row := cat.Row(i); row.Listing == index.Listed {
@@ -204,10 +204,10 @@ func (r *rebuild) archivedWithWords(slot *state.IndexSlot, lookups *int) (map[st
 
 // Erase returns nil when no file of the index has anything of the runs that were deleted before the call.
 func (x *Indexer) Erase(ctx context.Context) error {
-	s, p := x.finder.state, x.finder.pacer.begin()
+	dir, p := x.finder.index, x.finder.pacer.begin()
 	defer p.end()
 	return x.exclusively(ctx, func() error {
-		for _, slot := range s.Index.Slots() {
+		for _, slot := range dir.Slots() {
 			if slot.Size() == 0 {
 				continue
 			}
@@ -216,31 +216,9 @@ func (x *Indexer) Erase(ctx context.Context) error {
 				return errors.Join(ctx.Err(), err)
 			}
 			if err != nil { // the disk can be full. A later round builds the catalog again
-				s.Index.Replace([]*state.IndexSlot{slot}, []*state.IndexSlot{{After: slot.After, Last: slot.Last}})
+				dir.Replace([]*indexSlot{slot}, []*indexSlot{{After: slot.After, Last: slot.Last}})
 			}
 		}
-		return s.Index.Sweep()
+		return dir.Sweep()
 	})
-}
-
-// IndexBytes returns the size of the files of the index.
-func IndexBytes(s *state.State) (size int64) {
-	for _, slot := range s.Index.Slots() {
-		size += slot.Size()
-	}
-	return size
-}
-
-// UnindexedRuns returns the number of ended runs without a row. It is exact when the indexer has seen all changes.
-func UnindexedRuns(s *state.State) int64 {
-	s.Mu.RLock()
-	var ended int64
-	if s.Active != nil {
-		ended = int64(s.Active.Meta.Runs) - int64(len(s.OpenRuns.BySID))
-	}
-	s.Mu.RUnlock()
-	for _, slot := range s.Index.Slots() {
-		ended -= slot.Notes.Rows.Load()
-	}
-	return max(0, ended)
 }

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -16,7 +15,7 @@ import (
 // scan. Scans may use a quarter of the processors, and at least one. They may use less while the node applies entries.
 type pacer struct {
 	idle, busy float64 // the allowed number of processors
-	applied    *state.WaitIndex
+	applied    func() uint64
 	scans      atomic.Int32
 }
 
@@ -32,7 +31,7 @@ const (
 	maxSlice = 4 * scanSlice
 )
 
-func newPacer(applied *state.WaitIndex, share float64) *pacer {
+func newPacer(applied func() uint64, share float64) *pacer {
 	procs := runtime.GOMAXPROCS(0)
 	return &pacer{idle: float64(max(1, procs/4)), busy: share * float64(procs), applied: applied}
 }
@@ -47,7 +46,7 @@ type pace struct {
 // begin begins a scan. The caller ends it.
 func (p *pacer) begin() *pace {
 	p.scans.Add(1)
-	return &pace{pacer: p, began: time.Now(), applied: p.applied.Get()}
+	return &pace{pacer: p, began: time.Now(), applied: p.applied()}
 }
 
 func (p *pace) end() {
@@ -66,13 +65,13 @@ func (p *pace) step(ctx context.Context) error {
 		return nil
 	}
 	allowed := p.pacer.idle
-	if p.pacer.applied.Get() != p.applied {
+	if p.pacer.applied() != p.applied {
 		allowed = p.pacer.busy
 	}
 	err := ctx.Err()
 	if rest := float64(p.pacer.scans.Load())/allowed - 1; rest > 0 {
 		err = sleep.For(ctx, time.Duration(rest*float64(min(worked, maxSlice))))
 	}
-	p.began, p.applied = time.Now(), p.pacer.applied.Get()
+	p.began, p.applied = time.Now(), p.pacer.applied()
 	return err
 }

@@ -3,19 +3,18 @@ package search
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/runlog/runlog/fsm/internal/state"
 )
 
 // In virtual time, two scans share one processor. They get less while the node applies entries.
 func TestPace(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var applied state.WaitIndex
-		shared := &pacer{idle: 1, busy: 0.25, applied: &applied}
+		var applied atomic.Uint64
+		shared := &pacer{idle: 1, busy: 0.25, applied: applied.Load}
 		var ends []time.Duration
 		for _, writes := range []uint64{0, 1} {
 			start := time.Now()
@@ -29,7 +28,7 @@ func TestPace(t *testing.T) {
 					var err error
 					for i := 0; i < 10 && err == nil; i++ {
 						time.Sleep(scanSlice) // its work
-						applied.Set(applied.Get() + writes)
+						applied.Add(writes)
 						err = p.step(t.Context())
 					}
 				})

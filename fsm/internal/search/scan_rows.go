@@ -19,7 +19,7 @@ import (
 type scan struct {
 	finder   *Finder
 	pace     *pace
-	catalogs map[*state.IndexSlot]*scannedCatalog // nil: it cannot be read
+	catalogs map[*indexSlot]*scannedCatalog // nil: it cannot be read
 	archive  archiveScan
 	counts   projection.CountsDecoder
 }
@@ -37,16 +37,16 @@ const maxScannedCatalogs = 16
 func (f *Finder) newScan(pace *pace) *scan { return &scan{finder: f, pace: pace} }
 
 // catalogOf returns the catalog of a slot, or nil if there is none that can be read.
-func (sc *scan) catalogOf(slot *state.IndexSlot) *scannedCatalog {
+func (sc *scan) catalogOf(slot *indexSlot) *scannedCatalog {
 	cat, known := sc.catalogs[slot]
 	if known || slot.Size() == 0 {
 		return cat
 	}
-	if opened, err := sc.finder.state.Index.Open(slot); err == nil {
+	if opened, err := sc.finder.index.Open(slot); err == nil {
 		cat = &scannedCatalog{Catalog: opened}
 	}
 	if sc.catalogs == nil || len(sc.catalogs) == maxScannedCatalogs {
-		sc.catalogs = make(map[*state.IndexSlot]*scannedCatalog)
+		sc.catalogs = make(map[*indexSlot]*scannedCatalog)
 	}
 	sc.catalogs[slot] = cat
 	return cat
@@ -78,7 +78,7 @@ func (sc *scan) found(r read.ListedRun) *foundRun {
 	if !r.Ended() {
 		return f
 	}
-	if cat := sc.catalogOf(sc.finder.state.Index.At(event.SID(r.SID))); cat != nil {
+	if cat := sc.catalogOf(sc.finder.index.At(event.SID(r.SID))); cat != nil {
 		if row, ok := findRow(cat.Catalog, r.Run); ok {
 			f.cat, f.row = cat, row
 		}
@@ -107,7 +107,7 @@ func (sc *scan) runs(ctx context.Context, may *event.Readable, f *event.RunFilte
 			return
 		}
 		for last := previousSID(event.SID(after)); last != (event.SID{}); {
-			slot := sc.finder.state.Index.At(last)
+			slot := sc.finder.index.At(last)
 			if !w.slot(ctx, slot, last) {
 				return
 			}
@@ -148,7 +148,7 @@ func (w *rowWalk) fail(err error) bool {
 }
 
 // slot yields the runs of a slot up to a stream id.
-func (w *rowWalk) slot(ctx context.Context, slot *state.IndexSlot, last event.SID) bool {
+func (w *rowWalk) slot(ctx context.Context, slot *indexSlot, last event.SID) bool {
 	cat := w.catalogOf(slot)
 	if cat == nil {
 		return w.heads(ctx, stored.StreamID(nextSID(last)), slot.After)
@@ -161,17 +161,17 @@ func (w *rowWalk) slot(ctx context.Context, slot *state.IndexSlot, last event.SI
 	if err != nil {
 		return w.fail(err)
 	}
-	others, r := p.Others, new(foundRun)
+	others, r := p.others, new(foundRun)
 	for i := cat.Len() - 1; i >= 0; i-- {
 		row := cat.Row(i)
-		if !p.Live.Has(i) || index.Compare(row.SID, last) > 0 {
+		if !p.live.Has(i) || index.Compare(row.SID, last) > 0 {
 			continue
 		}
 		if len(others) > 0 && !w.others(ctx, &others, row.SID, last) {
 			return false
 		}
 		*r = foundRun{
-			sid: stored.StreamID(row.SID), idHash: row.IDHash, startedAt: row.StartedAt, imported: p.Imported.Has(i),
+			sid: stored.StreamID(row.SID), idHash: row.IDHash, startedAt: row.StartedAt, imported: p.imported.Has(i),
 			status: stored.Statuses[int(row.Status)%len(stored.Statuses)], cat: cat, row: i,
 		}
 		if w.selects(r) && !w.yield(r, nil) {
@@ -256,7 +256,7 @@ func (sc *scan) read(ctx context.Context, r *foundRun, f func(*state.RunRead) er
 	if read == nil {
 		return err
 	}
-	defer read.Release()
+	defer read.Close()
 	archived, err := read.Locate()
 	if archived && !sc.archive.spend(len(read.Pointer.Blocks)) {
 		return errSkipped

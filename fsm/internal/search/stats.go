@@ -9,6 +9,8 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -102,7 +104,7 @@ func (c *counting) countWait(r *foundRun) {
 	if r.status != event.StatusRunning {
 		return
 	}
-	if reason := c.finder.state.WaitOf(r.sid); reason != "" {
+	if reason := waitOf(c.finder.state, r.sid); reason != "" {
 		if c.waits == nil {
 			c.waits = make(map[event.WaitReason]uint64)
 		}
@@ -149,4 +151,14 @@ func (c *counting) follow(ctx context.Context, run *foundRun) error {
 		c.sum.AddLateResults(tally, r.Thread)
 	}
 	return nil
+}
+
+// waitOf returns what a run waits for, or "" if it has a host or has ended. The caller must not hold the lock.
+func waitOf(s *state.State, sid stored.StreamID) event.WaitReason {
+	s.Mu.RLock()
+	defer s.Mu.RUnlock()
+	if e := s.OpenRuns.BySID[sid]; e != nil {
+		return s.OpenRuns.Waits(s.Agents.Load())(e)
+	}
+	return ""
 }

@@ -15,7 +15,7 @@ func (f *Finder) RunSummary(ctx context.Context, id event.RunID) (event.Summary,
 	if err != nil || read == nil {
 		return event.Summary{}, err
 	}
-	defer read.Release()
+	defer read.Close()
 	summary, err := f.newScan(nil).summaryOf(ctx, read, true)
 	if err != nil {
 		return event.Summary{}, f.state.NoteDamage(err)
@@ -66,7 +66,7 @@ func (sc *scan) withRun(ctx context.Context, sum projection.ThreadSummary, r rea
 	if err != nil || read == nil {
 		return sum, err
 	}
-	defer read.Release()
+	defer read.Close()
 	run, err := sc.summaryOf(ctx, read, sum.NeedsTitle())
 	if err != nil {
 		return sum, err

@@ -30,8 +30,6 @@ type Cache struct {
 	Threads     *lru.Cache[event.ThreadID, stored.ThreadHead]
 	places      *lru.Cache[stored.Place, stored.Placed]
 
-	Transcripts *ThreadTranscripts
-
 	// Only the FSM goroutine uses these. Each set is complete and includes the overlays.
 	used      *simplelru.LRU[stored.StreamID, *stored.HashSet[event.IDHash]]
 	usedIDs   int
@@ -49,7 +47,6 @@ func newCache() *Cache {
 		streams:     must(lru.New[stored.StreamID, *stored.Stream](cachedRuns)),
 		Threads:     must(lru.New[event.ThreadID, stored.ThreadHead](CachedThreads)),
 		places:      must(lru.New[stored.Place, stored.Placed](cachedPlaces)),
-		Transcripts: newThreadTranscripts(),
 	}
 	c.used = must(simplelru.NewLRU(cachedUsedRuns, func(_ stored.StreamID, ids *stored.HashSet[event.IDHash]) { c.usedIDs -= ids.Len() }))
 	c.producers = must(simplelru.NewLRU[stored.StreamID, map[event.ProducerID]*stored.Producer](cachedProducers, nil))

@@ -12,7 +12,8 @@
 //
 // The state has one lock, [State.Mu].
 //
-//   - Only package rules changes replicated data, within [State.Change].
+//   - Only package rules changes replicated data, within [State.Change]. Package fsm only advances the index for entries
+//     without commands.
 //   - Only package fsm cuts and drops overlays, and replaces the store.
 //   - Readers take references within [State.Look], and then read without the lock. They may fill caches. If they want
 //     something written to Badger, they give it to the flusher: see [Tasks].

@@ -83,7 +83,7 @@ func (s *State) RenewView() {
 	v.Retire()
 }
 
-// ReadRun opens a run for reading without the lock. The caller releases it.
+// ReadRun opens a run for reading without the lock. The caller closes it.
 func (s *State) ReadRun(id event.RunID) (read *RunRead, err error) {
 	err = s.Look(func() error {
 		r, err := s.FindRun(id)

@@ -25,9 +25,6 @@ type RunRead struct {
 	Run *stored.Run // must not be changed
 }
 
-// Release ends the read.
-func (s *RunRead) Release() { s.Close() }
-
 // Each calls f with the log's records, beginning at offset from, until f returns false or the tail is reached. Step
 // records come without their content. All reads for readers go through here, so no route has to hide them itself.
 func (s *LogRead) Each(ctx context.Context, from event.Offset, f func(event.Record) bool) error {

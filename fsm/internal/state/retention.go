@@ -48,7 +48,7 @@ func (s *State) Outlived(r *stored.Run, now event.Time, newer uint64, interrupts
 	return !needed, err
 }
 
-// interruptReader is interruptsOf of [threadLookup], or a function that returns what the leader's search has already read.
+// interruptReader is [threadLookup.InterruptsOf], or a function that returns what the leader's search has already read.
 type interruptReader func(*stored.ThreadHead, event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error)
 
 // asks reports whether the run has a pending question.

@@ -84,7 +84,7 @@ func (l *runLookup) RunOf(s stored.StreamID) (*stored.Run, error) {
 	return r, err
 }
 
-// MemoryRun is findRun for data in memory only. The run is nil if it was deleted. The second result is false if memory
+// MemoryRun is RunOf for data in memory only. The run is nil if it was deleted. The second result is false if memory
 // does not know it.
 func (l *runLookup) MemoryRun(s stored.StreamID) (*stored.Run, bool) {
 	for _, o := range l.Overlays() {

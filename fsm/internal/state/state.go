@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/fsm/index"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -36,14 +35,15 @@ type State struct {
 	Packs     PackSource      // never changed
 	Tasks     Tasks           // never changed
 
-	Index      *indexDirectory // never changed; Apply only touches its slots
+	// TouchIndex tells the search index that a run has changed. It never waits, and is never changed.
+	TouchIndex func(event.SID)
+
 	AccessKeys *AccessKeys
 	Roster     atomic.Pointer[event.Roster] // written under Mu
 	Agents     atomic.Pointer[event.Agents] // written under Mu
 
 	Deletions atomic.Uint64 // see fsm.Machine.Deletions; Apply never reads it
 
-	hashes    *pastHashes
 	appliedAt time.Time // when the last entry was applied, by this node's clock
 
 	fatalOnce sync.Once
@@ -52,12 +52,12 @@ type State struct {
 
 // New returns a state without a store: see [State.Adopt]. packs is nil on a node without an archive. onFatal gets the
 // error of [State.Fatal].
-func New(packs PackSource, indexDir string, onFatal func(error)) *State {
+func New(packs PackSource, touchIndex func(event.SID), onFatal func(error)) *State {
 	if packs == nil {
 		packs = noPacks{}
 	}
 	s := &State{
-		Packs: packs, Index: index.OpenDirectory[SlotNotes](indexDir), Tasks: make(Tasks, maxTasks),
+		Packs: packs, TouchIndex: touchIndex, Tasks: make(Tasks, maxTasks),
 		AccessKeys: &AccessKeys{byID: map[event.KeyID]*event.Key{}}, onFatal: onFatal,
 	}
 	s.Changed.L = &s.Mu
@@ -84,21 +84,17 @@ func (s *State) Adopt(st *stored.Store, res *stored.Resident, recentBytes int) {
 	s.AccessKeys.replace(res.AccessKeys, res.Meta.Index)
 	s.Roster.Store(res.Roster)
 	s.Agents.Store(res.Agents)
-	s.hashes = new(pastHashes)
-	s.hashes.add(res.Meta.Index, res.Meta.StateHash)
 	s.appliedAt = time.Now()
 	if res.Meta.Index > 0 {
 		s.Deletions.Add(1)
 	}
 }
 
-// Change calls apply, which applies one entry, and remembers the new state hash. Meanwhile, lookups wait for the disk. The
-// caller must hold Mu exclusively.
+// Change calls apply, which applies one entry. Meanwhile, lookups wait for the disk. The caller must hold Mu exclusively.
 func (s *State) Change(apply func()) {
 	s.applying = true
 	apply()
 	s.applying = false
-	s.hashes.add(s.Active.Meta.Index, s.Active.Meta.StateHash)
 	s.appliedAt = time.Now() // only for views: see ClocksNow
 }
 

@@ -132,8 +132,8 @@ type streamPart struct {
 	LogRead
 }
 
-// PartsOf returns access to a stream's records, which are in logs. The caller must hold Mu.
-func (s *State) PartsOf(logs []LogRange, of *stored.Stream) streamRead {
+// partsOf returns access to a stream's records, which are in logs. The caller must hold Mu.
+func (s *State) partsOf(logs []logRange, of *stored.Stream) streamRead {
 	r := streamRead{parts: make([]streamPart, 0, len(logs))}
 	for i := range logs {
 		log := &logs[i].LogHead
@@ -154,19 +154,19 @@ func (s *State) PartsOf(logs []LogRange, of *stored.Stream) streamRead {
 	return r
 }
 
-// LogRange is the part of a log that belongs to a stream: the records from first to its tail.
-type LogRange struct {
+// logRange is the part of a log that belongs to a stream: the records from first to its tail.
+type logRange struct {
 	first event.Offset
 	ofRun bool // the stream is a fork of this run
 	stored.LogHead
 }
 
-// LogsOf returns the logs that a stream reads, in order of offset. They do not have to be from one moment: the offset
+// logsOf returns the logs that a stream reads, in order of offset. They do not have to be from one moment: the offset
 // at which a fork leaves its source never changes, and the source exists as long as the fork.
-func (s *State) LogsOf(of *stored.Stream) (logs []LogRange, err error) {
+func (s *State) logsOf(of *stored.Stream) (logs []logRange, err error) {
 	log, b, ofRun := of.LogHead, of.Fork, false
 	for b != nil {
-		logs = append(logs, LogRange{b.At, ofRun, log})
+		logs = append(logs, logRange{b.At, ofRun, log})
 		log, ofRun = stored.LogHead{SID: b.SID, Tail: b.At}, b.OfRun
 		if b, err = s.forkOf(b); err != nil {
 			return nil, err
@@ -179,7 +179,7 @@ func (s *State) LogsOf(of *stored.Stream) (logs []LogRange, err error) {
 			}
 		}
 	}
-	logs = append(logs, LogRange{0, ofRun, log})
+	logs = append(logs, logRange{0, ofRun, log})
 	slices.Reverse(logs)
 	return logs, nil
 }
@@ -199,33 +199,20 @@ func (s *State) forkOf(b *stored.Branch) (from *stored.Branch, err error) {
 	return from, err
 }
 
-// ReadableStream is findStream for readers: it fails if the stream is deleted or its time is over. The caller must hold Mu.
-func (s *State) ReadableStream(name event.StreamName) (*stored.Stream, error) {
-	stream, err := s.FindStream(name)
-	switch {
-	case err != nil:
-		return nil, err
-	case stream.Gone:
-		return nil, event.ErrStreamGone
-	case stream.Overdue(s.ClocksNow()):
-		return nil, event.ErrStreamNotFound
-	}
-	return stream, nil
-}
-
-// ReadStream opens a stream and its records for reading without the lock. The caller closes parts.
-func (s *State) ReadStream(name event.StreamName) (stream stored.Stream, parts streamRead, err error) {
+// ReadStream opens a stream and its records for reading without the lock. It calls find within [State.Look], at least
+// twice, because the stream can be replaced while its sources are looked up. The caller closes parts.
+func (s *State) ReadStream(find func() (*stored.Stream, error)) (stream stored.Stream, parts streamRead, err error) {
 	for {
-		if stream, err = s.copyStream(name); err != nil {
+		if stream, err = s.copyStream(find); err != nil {
 			return stream, parts, err
 		}
-		logs, chainErr := s.LogsOf(&stream)
+		logs, chainErr := s.logsOf(&stream)
 		there := false
 		err = s.Look(func() error {
-			now, err := s.ReadableStream(name)
+			now, err := find()
 			if there = err == nil && now.SID == stream.SID; there && chainErr == nil {
 				stream = *now
-				parts = s.PartsOf(logs, &stream)
+				parts = s.partsOf(logs, &stream)
 			}
 			return err
 		})
@@ -235,9 +222,9 @@ func (s *State) ReadStream(name event.StreamName) (stream stored.Stream, parts s
 	}
 }
 
-func (s *State) copyStream(name event.StreamName) (own stored.Stream, err error) {
+func (s *State) copyStream(find func() (*stored.Stream, error)) (own stored.Stream, err error) {
 	err = s.Look(func() error {
-		stream, err := s.ReadableStream(name)
+		stream, err := find()
 		if err == nil {
 			own = *stream // the active overlay's copy can change later
 		}

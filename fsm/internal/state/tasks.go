@@ -7,12 +7,12 @@ import (
 )
 
 // Tasks contains local upkeep that readers request from the flusher. It is kept when a restore restarts the flusher.
-type Tasks chan Task
+type Tasks chan task
 
 // Offer adds a task. If too many are waiting, it drops the task, and a later reader requests it again.
 func (ts Tasks) Offer(st *stored.Store, do func() error) {
 	select {
-	case ts <- Task{st, do}:
+	case ts <- task{st, do}:
 	default:
 	}
 }
@@ -21,7 +21,7 @@ func (ts Tasks) Offer(st *stored.Store, do func() error) {
 // stops the machine.
 func (ts Tasks) Await(ctx context.Context, st *stored.Store, do func() error) error {
 	done := make(chan error, 1)
-	t := Task{st, func() error {
+	t := task{st, func() error {
 		err := do()
 		done <- err
 		return err
@@ -40,10 +40,18 @@ func (ts Tasks) Await(ctx context.Context, st *stored.Store, do func() error) er
 	}
 }
 
-// Task is local work. It changes nothing that Apply or a reader can see.
-type Task struct {
-	Store *stored.Store // the store for which it was requested; if a restore has replaced this store, the task is dropped
-	Do    func() error
+// task is local work. It changes nothing that Apply or a reader can see.
+type task struct {
+	store *stored.Store // for which it was requested
+	do    func() error
+}
+
+// Run does the task, unless a restore has replaced its store by current.
+func (t task) Run(current *stored.Store) error {
+	if t.store != current {
+		return nil
+	}
+	return t.do()
 }
 
 const maxTasks = 64

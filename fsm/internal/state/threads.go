@@ -75,7 +75,7 @@ func (l *threadLookup) InterruptsOf(t *stored.ThreadHead, id event.ThreadID) (ma
 	return all, err
 }
 
-// LoadInterrupts is interruptsOf for any goroutine. The result belongs to the caller.
+// LoadInterrupts is InterruptsOf for any goroutine. The result belongs to the caller.
 func (l *threadLookup) LoadInterrupts(t *stored.ThreadHead, id event.ThreadID) (map[stored.Fingerprint]*stored.Interrupt, error) {
 	all := make(map[stored.Fingerprint]*stored.Interrupt)
 	if t.Interrupts > 0 {
@@ -92,7 +92,7 @@ func (l *threadLookup) LoadInterrupts(t *stored.ThreadHead, id event.ThreadID) (
 	return all, stored.ProveInterrupts(t, all)
 }
 
-// ReadPlace opens the run at a place of a thread. The caller releases it. If the run was deleted, ReadPlace returns
+// ReadPlace opens the run at a place of a thread. The caller closes it. If the run was deleted, ReadPlace returns
 // what is left of it. Both results are nil if no run has been created there yet.
 func (s *State) ReadPlace(id event.ThreadID, n event.Ordinal) (read *RunRead, left *stored.Placed, err error) {
 	err = s.Look(func() error {

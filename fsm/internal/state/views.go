@@ -7,34 +7,11 @@ import (
 
 // What results, readers and the lessor see of a run.
 
-// ViewOf is [stored.Run.View] with the pause and the concurrency of the run's agent, and the state of its limit. The
-// caller must not hold the lock.
-func (s *State) ViewOf(r *stored.Run) *event.Run {
-	v, agents := r.View(), s.Agents.Load()
-	if ShowPause(s, v); stored.MayBeLimited(v) || stored.MayLackAPlace(v, agents) {
-		s.Mu.RLock()
-		defer s.Mu.RUnlock()
-		s.OpenRuns.ShowLimit(v)
-		s.OpenRuns.ShowConcurrency(v, agents)
-	}
-	return v
-}
-
 // ShowPause corrects the view of a run that seems ready, if its agent is paused. v can be nil.
 func ShowPause(s *State, v *event.Run) {
 	if v != nil && v.Wait != nil && v.Wait.For == event.WaitHost && s.Agents.Load().Of(v.Agent).Paused {
 		v.Wait.For = event.WaitPause
 	}
-}
-
-// WaitOf returns what a run waits for, or "" if it has a host or has ended. The caller must not hold the lock.
-func (s *State) WaitOf(sid stored.StreamID) event.WaitReason {
-	s.Mu.RLock()
-	defer s.Mu.RUnlock()
-	if e := s.OpenRuns.BySID[sid]; e != nil {
-		return s.OpenRuns.Waits(s.Agents.Load())(e)
-	}
-	return ""
 }
 
 // LeaseView returns what the lessor must know about a run.

@@ -59,12 +59,12 @@ var parts = map[string][]string{
 	"fsm/upkeep":   {"event", "fsm/badgerdb", "fsm/stored"},
 	"fsm/stored":   {"event", "event/encoding", "event/places", "projection", "fsm/badgerdb", "internal/durable"},
 
-	"fsm/internal/state":       {"event", "projection", "fsm/badgerdb", "fsm/index", "fsm/stored"},
+	"fsm/internal/state":       {"event", "fsm/badgerdb", "fsm/stored"},
 	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
 	"fsm/internal/read":        {"event", "projection", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable"},
 	"fsm/internal/project":     {"event", "projection", "projection/earlier", "fsm/stored", "fsm/internal/read", "fsm/internal/state"},
 	"fsm/internal/search":      {"event", "projection", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state"},
-	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/read", "fsm/internal/state"},
+	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/state"},
 
 	"raftlog/telemetry": {},
 	"raftlog/transport": {"raftlog/telemetry", "internal/firstbyte"},

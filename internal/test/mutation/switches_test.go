@@ -15,7 +15,7 @@ var switches = []struct{ file, was, is string }{
 	{"fsm/internal/project/reader.go", "fold.Apply(r)", `if kind != projection.KindTranscript || r.Epoch == s.Run.Epoch || !off("transcripts keep earlier epochs") { fold.Apply(r) }`},
 	{"fsm/internal/rules/run_producer.go", "p.ref.Seq <= p.known.LastSeq", `p.ref.Seq <= p.known.LastSeq && !off("duplicate check")`},
 	{"fsm/internal/rules/run_lease.go", "r.Epoch != epoch || r.Tail != tail ||", `r.Epoch != epoch && !off("expiry checks the epoch") || r.Tail != tail && !off("expiry checks the tail") ||`},
-	{"fsm/apply.go", "if l.Index <= m.applied.Get() {", `if l.Index <= m.applied.Get() && !off("applied entries are skipped") {`},
+	{"fsm/apply.go", "if l.Index <= m.applied.get() {", `if l.Index <= m.applied.get() && !off("applied entries are skipped") {`},
 	{"client/steps/task.go", "\tcase t.past.outcome != nil:", `case t.past.outcome != nil && !off("step records"):`},
 	{"client/steps/events.go", "event.WithdrawnKey: true", `event.WithdrawnKey: !off("withdrawal")`},
 	{"event/alignment/place.go", "\tcase it.class == classLive:", `case off("alignment"): return a.append(it); case it.class == classLive:`},

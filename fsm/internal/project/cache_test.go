@@ -1,4 +1,4 @@
-package state
+package project
 
 import (
 	"strings"
@@ -13,18 +13,18 @@ func TestATranscriptAboveTheLimitDisplacesNoOther(t *testing.T) {
 	kept := newThreadTranscripts()
 	chunk := event.Record{Raw: []byte(`{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"` + strings.Repeat("x", 1<<20) + `"}`)}
 	keep := func(thread event.ThreadID, chunks int) {
-		key := TranscriptKey{Thread: thread}
-		transcript := kept.Take(key)
-		transcript.Fold = projection.New(projection.KindTranscript)
+		key := transcriptKey{thread: thread}
+		transcript := kept.take(key)
+		transcript.fold = projection.New(projection.KindTranscript)
 		for range chunks {
-			transcript.Fold.Apply(chunk)
+			transcript.fold.Apply(chunk)
 		}
-		kept.GiveBack(key, transcript)
+		kept.giveBack(key, transcript)
 	}
 	keep("small", 1)
 	bytes := kept.bytes
 	keep("large", cachedTranscriptBytes>>20)
-	if keys := kept.byID.Keys(); len(keys) != 1 || keys[0].Thread != "small" || kept.bytes != bytes {
+	if keys := kept.byID.Keys(); len(keys) != 1 || keys[0].thread != "small" || kept.bytes != bytes {
 		t.Errorf("%v are kept, with %d bytes", keys, kept.bytes)
 	}
 }

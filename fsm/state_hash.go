@@ -1,4 +1,4 @@
-package state
+package fsm
 
 // hashesKept is the number of entries for which a node remembers its state hash. This is enough for some seconds at the
 // highest load, and needs 256 KiB.
@@ -34,12 +34,20 @@ func (p *pastHashes) at(index uint64) (hash uint64, ok bool) {
 	return 0, false
 }
 
-// HashAt returns the state hash after the entry at index, if that is one of the latest entries.
-func (s *State) HashAt(index uint64) (hash uint64, known bool) {
-	s.Mu.RLock()
-	defer s.Mu.RUnlock()
-	if index > s.Active.Meta.Index {
+// StateHash returns the rolling hash of everything applied, and its index. If two nodes have the same index and
+// different hashes, one of them is wrong.
+func (m *Machine) StateHash() (index, hash uint64) {
+	mt := m.state.Meta()
+	return mt.Index, mt.StateHash
+}
+
+// StateHashAt returns the state hash after the entry at index. known is false for entries that are not applied yet, for
+// very old ones, and for entries from before the state was opened or restored.
+func (m *Machine) StateHashAt(index uint64) (hash uint64, known bool) {
+	m.state.Mu.RLock()
+	defer m.state.Mu.RUnlock()
+	if index > m.state.Active.Meta.Index {
 		return 0, false
 	}
-	return s.hashes.at(index)
+	return m.hashes.at(index)
 }

@@ -1,50 +1,52 @@
-package state
+package fsm
 
 import (
 	"context"
 	"sync"
+
+	"github.com/runlog/runlog/fsm/internal/state"
 )
 
-// WaitIndex is an index that only increases. Callers can wait until it reaches a value.
-type WaitIndex struct {
+// waitIndex is an index that only increases. Callers can wait until it reaches a value.
+type waitIndex struct {
 	mu     sync.Mutex
 	index  uint64
 	closed bool
 	moved  chan struct{} // closed when index changes; nil while nobody waits
 }
 
-// Get returns the index.
-func (w *WaitIndex) Get() uint64 {
+// get returns the index.
+func (w *waitIndex) get() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.index
 }
 
-// Set sets the index, and wakes the callers of Wait.
-func (w *WaitIndex) Set(index uint64) {
+// set sets the index, and wakes the callers of wait.
+func (w *waitIndex) set(index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.index = index
 	w.wakeLocked()
 }
 
-// Fail ends all waits, because the machine is closed.
-func (w *WaitIndex) Fail() {
+// fail ends all waits, because the machine is closed.
+func (w *waitIndex) fail() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.closed = true
 	w.wakeLocked()
 }
 
-func (w *WaitIndex) wakeLocked() {
+func (w *waitIndex) wakeLocked() {
 	if w.moved != nil {
 		close(w.moved)
 		w.moved = nil
 	}
 }
 
-// Wait returns when the index has at least that value. After Fail, it returns [ErrClosed] instead of waiting.
-func (w *WaitIndex) Wait(ctx context.Context, index uint64) error {
+// wait returns when the index has at least that value. After fail, it returns [state.ErrClosed] instead of waiting.
+func (w *waitIndex) wait(ctx context.Context, index uint64) error {
 	for {
 		w.mu.Lock()
 		if w.index >= index {
@@ -53,7 +55,7 @@ func (w *WaitIndex) Wait(ctx context.Context, index uint64) error {
 		}
 		if w.closed {
 			w.mu.Unlock()
-			return ErrClosed
+			return state.ErrClosed
 		}
 		if w.moved == nil {
 			w.moved = make(chan struct{})

@@ -1,0 +1,107 @@
+package project
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// Cache has the transcripts that a [ProjectionReader] has computed from the current store.
+type Cache struct{ transcripts *threadTranscripts }
+
+// Reset empties the cache. It must be called for each new store, also the first, with the state's lock held exclusively.
+// Reads that have begun keep the old transcripts, so they cannot add to the new ones.
+func (c *Cache) Reset() { c.transcripts = newThreadTranscripts() }
+
+// threadTranscripts keeps the transcripts of the threads that were read last. Chat pages read the same thread again and
+// again, and between two reads only its newest run changes. So a read processes only the events since the last one.
+type threadTranscripts struct {
+	mu    sync.Mutex
+	byID  *simplelru.LRU[transcriptKey, *threadTranscript]
+	bytes int // of all transcripts, as [projection.MemoryOf] estimates them
+}
+
+// take returns a thread's transcript, which can be empty, and locks it. It returns nil if that can take long.
+func (c *threadTranscripts) take(id transcriptKey) *threadTranscript {
+	c.mu.Lock()
+	t, ok := c.byID.Get(id)
+	if !ok {
+		t = new(threadTranscript)
+		c.byID.Add(id, t)
+	}
+	c.mu.Unlock()
+	if t.waiting.Load() {
+		return nil
+	}
+	t.mu.Lock()
+	return t
+}
+
+// giveBack unlocks a transcript. If all transcripts together are too large, it removes those that were not read for the
+// longest time.
+func (c *threadTranscripts) giveBack(id transcriptKey, t *threadTranscript) {
+	size := 0
+	if t.fold != nil {
+		size = projection.MemoryOf(t.fold)
+	}
+	t.waiting.Store(false)
+	t.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now, ok := c.byID.Peek(id); !ok || now != t {
+		return // it was removed meanwhile
+	}
+	c.bytes += size - t.size
+	if t.size = size; size > cachedTranscriptBytes {
+		c.byID.Remove(id) // it would displace all others, and then itself
+	}
+	for c.bytes > cachedTranscriptBytes && c.byID.Len() > 0 {
+		c.byID.RemoveOldest()
+	}
+}
+
+// transcriptKey names the transcript of a whole thread, or that of its newest branch.
+type transcriptKey struct {
+	thread event.ThreadID
+	branch bool
+}
+
+const (
+	cachedTranscripts     = 1 << 10
+	cachedTranscriptBytes = 64 << 20
+)
+
+// threadTranscript is the transcript of a thread up to a position.
+type threadTranscript struct {
+	mu      sync.Mutex         // held while somebody reads or continues the transcript
+	fold    projection.Fold    // nil: nobody has computed it yet
+	at      event.ThreadCursor // all events before it are in the fold
+	begun   bool               // the run at this place has begun in the fold
+	deleted uint64             // how many runs of the thread had been deleted
+	branch  keptBranch         // only for the transcript of a branch
+
+	// waiting says that the holder of its lock can be waiting for the archive. Other readers then compute their own transcript,
+	// because their waiting times would add up.
+	waiting atomic.Bool
+
+	size int // in threadTranscripts.bytes; protected by its mu
+}
+
+// keptBranch describes the runs in the transcript of a thread's newest branch. The last of them is its head.
+type keptBranch struct {
+	head    stored.StreamID
+	runs    []projection.ThreadRun
+	missing event.RunID
+}
+
+func newThreadTranscripts() *threadTranscripts {
+	c := new(threadTranscripts)
+	// NewLRU fails only if the size is not positive.
+	c.byID, _ = simplelru.NewLRU(cachedTranscripts, func(_ transcriptKey, t *threadTranscript) { c.bytes -= t.size })
+	return c
+}
