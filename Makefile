@@ -48,8 +48,10 @@ lint: ## vet, staticcheck, gofmt
 	go tool staticcheck -tags e2e,soak ./...
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }
 
-cover: ## test coverage by package
-	go test -cover ./...
+cover: ## test coverage by package. For the packages in fsm, the tests of all of them count
+	go test -cover $$(go list ./... | grep -Ev '/fsm(/|$$)')
+	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
+		go test -coverpkg ./fsm/... ./fsm/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
 
 cluster: build ## three nodes on this machine, until Ctrl-C
 	bin/runlog dev
