@@ -115,7 +115,7 @@ const (
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
-// type with the methods Kind and encode, and its rule in package fsm.
+// type with the methods Kind and encode, and its rule in fsm/internal/rules.
 type kind struct {
 	name   string
 	level  Level // the first level that applies it
