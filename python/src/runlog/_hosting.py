@@ -20,7 +20,7 @@ from ._records._ending import error_event, finished_event, usage_member
 from ._records._failures import failure_of
 from ._records._journal import Journal, read_journal
 from ._run import Agent, Run, run_of_agent
-from ._runtime._agent_tasks import current_run, watch_tasks
+from ._runtime._agent_tasks import current_run, watch_tasks, working_runs
 from ._runtime._calling import uninterrupted
 from ._runtime._exits import contained
 from ._runtime._threads import watch_threads
@@ -147,6 +147,8 @@ class Hosting:
         execution = await self._prepare()
         run: Run[Any] = Run(execution, self._host.tenant)
         run_of_agent.set(run)
+        working_runs.add(self._hold)
+        self._hold.stopped.add_done_callback(lambda _: working_runs.remove(self._hold))
         with execution.spans.of_run():
             self._hold.context = copy_context()
             return await agent(run)

@@ -60,10 +60,25 @@ async def test_a_place_that_has_ended_refuses(stage: Stage, end: str) -> None:
     assert await stage.contents("assistant") == []
 
 
-def test_none_is_no_place() -> None:
-    for bind in (transport_for, functools.partial(bind_to_run, look)):
-        with pytest.raises(TypeError, match="a run or a step"):
-            bind(runlog.current_step())
+async def test_none_is_no_place_inside_a_run(stage: Stage) -> None:
+    async def agent(_: runlog.Run) -> None:
+        for bind in (transport_for, functools.partial(bind_to_run, look)):
+            with pytest.raises(TypeError, match="a run or a step"):
+                bind(runlog.current_step())
+            with pytest.raises(TypeError, match="a run or a step"):
+                await asyncio.get_running_loop().run_in_executor(None, bind, None)
+
+    await stage.turn(agent)
+
+
+async def test_the_transport_of_a_tool_outside_runs_is_plain(stage: Stage) -> None:
+    @durable_tool
+    def connect() -> DurableTransport:
+        return transport_for(runlog.current_step(), PROVIDER)
+
+    assert await ask(transport := connect()) == [200, 200]
+    outcome = await stage.turn(lambda _: ask(transport))  # as a shared worker would
+    assert (outcome.result, stage.cluster.step_records(outcome.run_id)) == ([200, 200], [])
 
 
 async def test_a_bound_function_has_the_variables_of_its_place(stage: Stage) -> None:

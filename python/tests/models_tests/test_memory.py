@@ -52,6 +52,11 @@ def endings(stage: Stage, url: str, pool: ThreadPoolExecutor, unbound: httpx.Cli
         await stage.lose(run.run_id)
         await run.step("late", lambda _: None)
 
+    async def is_fenced(run: runlog.Run) -> None:
+        terms = {"holder": "other", "steal": True, "ifEpoch": run.epoch, "leaseMs": 600_000}
+        stage.cluster.post(f"/v1/runs/{run.run_id}/lease", terms)
+        await run.step("late", lambda _: None)
+
     async def uses_a_model(run: runlog.Run) -> None:
         (await httpx.AsyncClient(transport=transport_for(run)).post(url, json=BODY)).raise_for_status()
         await asyncio.to_thread(bind_to_run(look, run))
@@ -77,6 +82,7 @@ def endings(stage: Stage, url: str, pool: ThreadPoolExecutor, unbound: httpx.Cli
         ("cancelled", is_cancelled),
         ("released", lambda run: run.sleep("long", DAY)),
         ("ended", is_lost),
+        ("fenced", is_fenced),
     ]
 
 

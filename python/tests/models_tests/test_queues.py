@@ -158,17 +158,35 @@ async def test_a_run_may_go_on_with_such_a_prompt(stage: Stage, providers: Provi
     assert len(model.requests()) == 4
 
 
-async def test_a_worker_outside_all_runs_causes_no_step_and_no_warning(
-    stage: Stage, providers: Providers, workers: Workers, warned: pytest.LogCaptureFixture
+@pytest.mark.parametrize(("is_named", "warnings"), [(False, 1), (True, 0)])
+async def test_a_worker_outside_all_runs_warns_beside_an_agent_that_has_not_named_its_run(
+    stage: Stage,
+    providers: Providers,
+    workers: Workers,
+    warned: pytest.LogCaptureFixture,
+    is_named: bool,
+    warnings: int,
 ) -> None:
     model = providers.model()
     await workers.in_task(model.say)
+    assert warned.text == ""
 
-    async def agent(_: runlog.Run) -> None:
-        await workers.in_task(model.say)
+    async def agent(run: runlog.Run) -> None:
+        if is_named:
+            bind_to_run(model.say, run)
+        for _ in range(2):
+            await workers.in_task(model.say)
 
     await stage.turn(agent)
-    assert (warned.text, await stage.roles()) == ("", ["user"])
+    assert (warned.text.count("outside all runs"), await stage.roles()) == (warnings, ["user"])
+
+
+async def test_a_worker_that_shows_only_the_first_run_warns(
+    stage: Stage, providers: Providers, workers: Workers, warned: pytest.LogCaptureFixture
+) -> None:
+    model = providers.model(ECHO)
+    await ann_and_bob(stage, lambda user: workers.in_task(lambda: model.say(user)))
+    assert warned.text.count("shared queue") == 1
 
 
 async def test_many_jobs_of_an_ended_run_leave_the_queue(stage: Stage, workers: Workers) -> None:

@@ -64,6 +64,8 @@ class Hold:
         """Whether that `serve` goes on when it has no work."""
         self.context = Context()
         """That in which the agent was called."""
+        self.is_named = False
+        """Whether the program has bound something to the run, and has made no unbound call in it since."""
         self.stay = 0.0
         """For so many seconds, the host may keep the run while it only waits for children."""
         self.waits_for: Json | None = None

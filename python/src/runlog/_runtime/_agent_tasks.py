@@ -18,6 +18,9 @@ from ._races import watch_races
 current_run: ContextVar[Hold | None] = ContextVar("runlog_run", default=None)
 """The run to whose agent the caller belongs."""
 
+working_runs: set[Hold] = set()
+"""The runs whose agents work in this process."""
+
 
 def watch_tasks(loop: asyncio.AbstractEventLoop) -> None:
     """Sets the task factory of an event loop. A factory that the program has set still makes the tasks."""

@@ -30,7 +30,7 @@ _shared_clients = Clients()
 
 @with_checked_options
 def transport_for(
-    place: Run[Any] | Step,
+    place: Run[Any] | Step | None,
     transport: Any = None,
     *,
     retry: Retry | None = None,
@@ -43,6 +43,7 @@ def transport_for(
         openai = AsyncOpenAI(http_client=httpx.AsyncClient(transport=transport_for(run)))
 
     Inside a step, pass that step. In a tool, it is `runlog.current_step()`. After its end, the SDK gets the status 400.
+    Outside runs, that step is None, and the requests pass through.
 
     The options are those of DurableTransport. You need not close the result: all share their connections, or use those
     of `transport`, which they never close.
@@ -56,7 +57,7 @@ def transport_for(
     return bind_to_run(durable, place)
 
 
-def bind_to_run(job: T, place: Run[Any] | Step = _HERE, /) -> T:
+def bind_to_run(job: T, place: Run[Any] | Step | None = _HERE, /) -> T:
     """Returns a function that works in a run or a step, whichever task or thread calls it.
 
         tools = [bind_to_run(charge, run)]
@@ -65,9 +66,11 @@ def bind_to_run(job: T, place: Run[Any] | Step = _HERE, /) -> T:
     RunlogError with the code `run_ended`, so the worker of a queue is not cancelled.
     """
     context = context_of_caller() if place is _HERE else _context_of(place)
-    if not (run := context.get(run_of_agent)):
+    if run := context.get(run_of_agent):
+        run._execution.hold.is_named = True
+        context.run(bound_to.set, run if place is _HERE else place)
+    elif place is _HERE:
         raise TypeError("give bind_to_run the run, or call it inside the agent")
-    context.run(bound_to.set, run if place is _HERE else place)
     if isinstance(job, DurableTransport):
         transport = copy.copy(job)
         for name in ("handle_request", "handle_async_request"):
@@ -78,8 +81,11 @@ def bind_to_run(job: T, place: Run[Any] | Step = _HERE, /) -> T:
     return cast(T, _bound(job, context, _refuse_job))
 
 
-def _context_of(place: Run[Any] | Step) -> Context:
+def _context_of(place: Run[Any] | Step | None) -> Context:
     """A caller who is in that place keeps the variables that the program has set there."""
+    caller = context_of_caller()
+    if place is None and not caller.get(run_of_agent):
+        return caller
     if isinstance(place, Run):
         context = place._execution.hold.context.copy()
     elif isinstance(place, Step):
@@ -89,7 +95,6 @@ def _context_of(place: Run[Any] | Step) -> Context:
         context.run(current_attempt.set, place._work)
     else:
         raise TypeError(f"the place of a transport or a function is a run or a step, not {type(place).__name__}")
-    caller = context_of_caller()
     is_there = all(caller.get(one) is context.get(one) for one in (run_of_agent, current_attempt, current_framework))
     return caller if is_there else context
 

@@ -1,12 +1,12 @@
 """The way from the code of a library, in any thread, to the run of its agent."""
 
-import weakref
 from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 from .._errors import RunlogError
 from .._holding._leases import Hold
 from .._run import Run, run_of_agent
+from .._runtime._agent_tasks import working_runs
 from .._runtime._progress import bound_to
 from .._runtime._threads import context_of_caller, running_loop, wait_in
 from .._step import current_attempt
@@ -17,8 +17,6 @@ T = TypeVar("T")
 
 ADVICE = "Name the run or the step with transport_for and bind_to_run"
 
-_last_unbound: weakref.ref[Hold] | None = None
-
 
 def run_of_caller() -> Run[Any] | None:
     """Returns None outside agents. It raises `run_ended` if the caller is bound to a step that has ended."""
@@ -27,16 +25,21 @@ def run_of_caller() -> Run[Any] | None:
     if attempt and attempt.returned and place is attempt.step:
         raise RunlogError("run_ended", f"this call is bound to the step {attempt.name}, which has ended")
     is_in_adapter = current_framework in context or (attempt and attempt.is_model_call)
-    if run and not place and not is_in_adapter and not run._execution.hold.stopped.done():
-        _note_unbound(run._execution.hold)
+    if not place and not is_in_adapter:
+        _warn_of_other_agents(run._execution.hold if run else None)
     return run
 
 
-def _note_unbound(hold: Hold) -> None:
-    global _last_unbound
-    other, _last_unbound = _last_unbound and _last_unbound(), weakref.ref(hold)
-    if other and other is not hold and not other.stopped.done():
-        warn_once("two open runs use unbound models or tools. A shared queue can mix up their answers. %s", ADVICE)
+def _warn_of_other_agents(own: Hold | None) -> None:
+    """An unbound call may be that of another agent. Behind a shared worker, its calls never show its own run."""
+    if own:
+        own.is_named = False
+    if all(other is own or other.is_named for other in working_runs.copy()):
+        return
+    if own:
+        warn_once("a model or a tool is unbound beside other runs. A shared queue can mix up their answers. %s", ADVICE)
+    else:
+        warn_once("a model or a tool outside all runs is no step, although an agent works in this process. %s", ADVICE)
 
 
 def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str) -> T:
