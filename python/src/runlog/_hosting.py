@@ -106,6 +106,8 @@ class Hosting:
             self._leases.drop(self._hold)
             if self._execution:
                 self._execution.waits.close()
+                for racer in self._execution.racers:
+                    racer.cancel()
             await self._writer.close()
 
     def _waits(self) -> Waits | None:

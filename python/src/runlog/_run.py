@@ -242,8 +242,8 @@ class Run(Generic[RunInput]):
     async def race(self, *branches: Awaitable[Any]) -> tuple[int, Any]:
         """Returns the index and the result of the branch that ends first, or raises its exception.
 
-        It cancels the others, and waits for their end. A task in `asyncio.shield` goes on. An inbox that has begun to
-        take messages wins, so none is lost. Each host gets the same winner if the branches await only steps.
+        It cancels the inboxes of the others, which ends those branches. All other losers go on. An inbox that has begun
+        to take messages wins, so none is lost. Each host gets the same winner if the branches await only steps.
         """
         if not branches or not all(map(inspect.isawaitable, branches)):
             raise TypeError("race takes coroutines or tasks, each as an argument of its own")

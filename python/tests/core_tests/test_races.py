@@ -22,6 +22,17 @@ async def with_as_completed(tasks: Iterable[asyncio.Task[Any]]) -> None:
     await next(asyncio.as_completed([*tasks]))
 
 
+def wrapped(run: runlog.Run, way: str, inbox: Any) -> Any:
+    """Returns a branch for a race."""
+
+    async def branch() -> Any:
+        return await (asyncio.gather(inbox) if way == "gather" else asyncio.wait_for(inbox, DAY))
+
+    return {"alone": lambda: inbox, "task": lambda: asyncio.create_task(inbox), "race": lambda: run.race(inbox)}.get(
+        way, branch
+    )()
+
+
 async def say(stage: Stage, run: runlog.Run) -> None:
     """Sends a message during a step, and gives an inbox the time to take it."""
     await run.step("say", lambda _: stage.ask("No, stop", on_busy="enqueue"))
@@ -153,7 +164,7 @@ async def test_an_inbox_beside_work_keeps_listening(stage: Stage, warned: pytest
     assert "run.race" not in warned.text
 
 
-async def test_race_cancels_its_losers_also_after_a_wake(stage: Stage) -> None:
+async def test_race_cancels_losing_inboxes_also_after_a_wake(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> None:
         assert await run.race(run.inbox("more", wait=DAY), run.step("work", lambda _: 7)) == (1, 7)
         with pytest.raises(runlog.StepFailed):
@@ -170,19 +181,18 @@ async def test_race_cancels_its_losers_also_after_a_wake(stage: Stage) -> None:
         await stage.ask("Go on", on_busy="enqueue")
         assert await stage.status(run_id) == "completed"
     cancelled = [record["cancelled"] for record in stage.cluster.step_records(run_id) if "cancelled" in record]
-    assert cancelled == ["more#1", "more#2", "deadline#1"]
+    assert cancelled == ["more#1", "more#2"]
 
 
-@pytest.mark.parametrize("is_nested", [False, True])
-async def test_an_inbox_that_has_begun_to_take_a_message_wins_on_each_host(stage: Stage, is_nested: bool) -> None:
+@pytest.mark.parametrize("way", ["alone", "task", "race", "gather", "wait_for"])
+async def test_an_inbox_that_has_begun_to_take_a_message_wins_on_each_host(stage: Stage, way: str) -> None:
     takes = asyncio.Event()  # the second host finds it set, so its other branch ends before the inbox
 
     async def agent(run: runlog.Run) -> Any:
         writer = run._execution.writer
         writer.take = lambda events, take=writer.take: takes.set() or take(events)
         await run.step("say", lambda _: stage.ask("No, stop", on_busy="enqueue"))
-        inbox = run.inbox("more", wait=DAY)
-        return await run.race(takes.wait(), run.race(inbox) if is_nested else inbox)
+        return await run.race(takes.wait(), wrapped(run, way, run.inbox("more", wait=DAY)))
 
     assert "No, stop" in str((await stage.twice(agent)).result)
 
@@ -199,3 +209,107 @@ async def test_close_races_lose_no_message(stage: Stage) -> None:
         return winners, [int(input["messages"][0]["content"]) for input in heard + await run.inbox("rest")]
 
     assert (await stage.twice(agent)).result[1] == [*range(40)]
+
+
+async def test_a_message_cuts_off_no_step_and_no_task(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        is_decided = asyncio.Event()
+
+        async def pay(_: runlog.Step) -> None:
+            await is_decided.wait()
+            ledger.note("paid")
+
+        async def pays_and_listens() -> Any:
+            await run.step("second", pay)
+            return await run.inbox("later", wait=DAY)
+
+        await say(stage, run)
+        task = asyncio.create_task(pays_and_listens())
+        winner, _ = await run.race(run.step("first", pay), task, run.inbox("stop", wait=DAY))
+        is_decided.set()
+        await say(stage, run)
+        return winner, len(await task)
+
+    assert (await stage.twice(agent)).result == (2, 1)
+    assert ledger.entries() == ["paid", "paid"]
+
+
+@pytest.mark.parametrize("way", ["alone", "task", "race", "gather", "wait_for"])
+@pytest.mark.parametrize("is_open", [True, False])
+async def test_a_losing_coroutine_ends_at_its_inbox(stage: Stage, way: str, is_open: bool) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        is_decided, has_ended = asyncio.Event(), asyncio.Event()
+
+        async def loser() -> None:
+            try:
+                if not is_open:
+                    await run.step("slow", lambda _: is_decided.wait())
+                await wrapped(run, way, run.inbox("lost", wait=DAY))
+            finally:
+                has_ended.set()
+
+        winner, _ = await run.race(loser(), run.step("quick", lambda _: None))
+        is_decided.set()
+        await has_ended.wait()
+        await say(stage, run)
+        return winner, len(await run.inbox("rest"))
+
+    assert (await stage.twice(agent)).result == (1, 1)
+
+
+async def test_an_inbox_inside_a_losing_step_goes_on(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        step = asyncio.create_task(run.step("ask", lambda _: run.inbox("answer", wait=DAY)))
+        winner, _ = await run.race(step, run.sleep("deadline", 0.1))
+        await say(stage, run)
+        return winner, len(await step)
+
+    assert (await stage.twice(agent)).result == (1, 1)
+
+
+async def test_a_loser_goes_on_with_the_messages_that_it_was_taking(stage: Stage) -> None:
+    takes = asyncio.Event()
+
+    async def agent(run: runlog.Run) -> Any:
+        writer, handled = run._execution.writer, asyncio.Queue[int]()
+        writer.take = lambda events, take=writer.take: takes.set() or take(events)
+
+        async def handles() -> None:
+            inputs = await run.inbox("more", wait=DAY)
+            handled.put_nowait(await run.step("handle", lambda _: len(inputs)))
+
+        await say(stage, run)
+        winner, _ = await run.race(takes.wait(), handles())
+        return winner, await handled.get()
+
+    assert (await stage.twice(agent)).result == (0, 1)
+
+
+async def test_a_losing_inbox_ends_if_the_log_rejects_its_messages(stage: Stage) -> None:
+    takes = asyncio.Event()
+
+    async def agent(run: runlog.Run) -> Any:
+        queued = await run.step("say", lambda _: stage.ask("No, stop", on_busy="enqueue"))
+
+        async def too_late(events: Any, take: Any = run._execution.writer.take) -> Any:
+            takes.set()
+            await stage.log.cancel(queued)
+            return await take(events)
+
+        run._execution.writer.take = too_late
+        return await run.race(takes.wait(), run.inbox("more", wait=DAY))
+
+    assert (await stage.twice(agent)).result == (0, True)
+
+
+async def test_a_cancelled_race_cancels_its_coroutines_but_no_task(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        task = asyncio.create_task(run.sleep("task", DAY))
+        race = asyncio.create_task(run.race(task, run.sleep("own", DAY), run.inbox("more", wait=DAY)))
+        await run.step("before", lambda _: None)
+        race.cancel()
+        await run.step("after", lambda _: None)
+        assert race.cancelled()
+
+    records = stage.cluster.step_records((await stage.twice(agent)).run_id)
+    assert [record["cancelled"] for record in records if "cancelled" in record] == ["more#1", "own#1"]

@@ -16,7 +16,7 @@ from langgraph.graph import MessagesState
 import ledger
 import runlog
 from runlog.langgraph import invoke
-from stage import Stage, question, until
+from stage import DAY, Stage, question, until
 
 
 @pytest.mark.parametrize("is_killed", [False, True])
@@ -166,7 +166,7 @@ async def test_a_race_in_a_node_keeps_its_winner(stage: Stage) -> None:
         async def node(_: MessagesState) -> dict[str, Any]:
             slow = asyncio.create_task(run.step("slow", lambda _: until(ledger.entries)))
             await asyncio.sleep(0)
-            winner, _ = await run.race(asyncio.shield(slow), run.step("quick", lambda _: None))
+            winner, _ = await run.race(slow, run.step("quick", lambda _: None))
             ledger.note(f"winner {winner}")
             await slow
             if run.epoch == 1:
@@ -179,3 +179,26 @@ async def test_a_race_in_a_node_keeps_its_winner(stage: Stage) -> None:
     await stage.release_at(agent, run_id := await stage.ask(), "both are stored")
     await stage.take(agent, run_id)
     assert ledger.entries("winner") == ["winner 1"] * 2
+
+
+async def test_a_race_in_a_node_cancels_the_same_inboxes_after_a_wake(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> Any:
+        async def listens_later() -> Any:
+            await run.step("slow", lambda _: until(ledger.entries))
+            return await run.inbox("later", wait=DAY)
+
+        async def node(_: MessagesState) -> dict[str, Any]:
+            now, later = asyncio.create_task(run.inbox("now", wait=DAY)), asyncio.create_task(listens_later())
+            winner, _ = await run.race(now, later, run.step("quick", lambda _: None))
+            ledger.note(f"winner {winner}")
+            assert (len(await later), now.cancelled()) == (1, True)
+            return {}
+
+        return await invoke(run, chain(node).compile())
+
+    run_id = await stage.ask()
+    async with stage.serving(agent):
+        await stage.released(run_id, "message")
+        await stage.ask("Go", on_busy="enqueue")
+        assert await stage.status(run_id) == "completed"
+    assert ledger.entries("winner") == ["winner 2"] * 2

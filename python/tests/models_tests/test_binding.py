@@ -76,7 +76,8 @@ async def test_the_transport_of_a_tool_outside_runs_is_plain(stage: Stage) -> No
     def connect() -> DurableTransport:
         return transport_for(runlog.current_step(), PROVIDER)
 
-    assert await ask(transport := connect()) == [200, 200]
+    transport = connect()
+    assert await ask(transport) == [200, 200]
     outcome = await stage.turn(lambda _: ask(transport))  # as a shared worker would
     assert (outcome.result, stage.cluster.step_records(outcome.run_id)) == ([200, 200], [])
 

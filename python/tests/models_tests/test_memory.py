@@ -68,7 +68,7 @@ def endings(stage: Stage, url: str, pool: ThreadPoolExecutor, unbound: httpx.Cli
 
     return [
         ("completed", lambda run: run.step("plain", lambda _: 1, timeout=DAY)),
-        ("completed", lambda run: run.race(run.inbox("stop", wait=DAY), run.sleep("pause", 0.01))),
+        ("completed", lambda run: run.race(run.inbox("stop", wait=DAY), hangs(), run.sleep("pause", 0.01))),
         ("completed", lambda _: asyncio.to_thread(unbound.post, url, json=BODY)),
         ("completed", uses_a_model),
         ("completed", keeps_its_thread),

@@ -55,6 +55,8 @@ class ByName:
         """The steps that earlier hosts have called."""
         self.changes: dict[str, bool] = {}
         """The answers of `Run.changed`."""
+        self.deciding = 0
+        """The number of races that are choosing their winner. No result may overtake them."""
         self._unused: dict[str, set[str]] = {"call": {*self.recorded}, "cancel": set(), "result": set()}
 
     @property
@@ -159,7 +161,7 @@ class Order(ByName):
 
     async def new_result(self, name: str) -> None:
         async with self._line:
-            if self._open[name] != self._seen:  # the code may still be busy with another result
+            if self._open[name] != self._seen or self.deciding:  # the code may still be busy with another result
                 await let_code_run()
         del self._open[name]
         self._seen += 1

@@ -3,7 +3,6 @@
 import asyncio
 import itertools
 import time
-import weakref
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from contextvars import copy_context
@@ -60,8 +59,8 @@ class Execution:
         self.waits = Waits(self.requests, hold, self.gate, replayed_steps=len(journal.begun))
         self.spans = Spans(hold.run_id, hold.epoch, hold.metadata)
         self.inbox_lock = asyncio.Lock()
-        self.deliveries = weakref.WeakKeyDictionary[asyncio.Future[Any], asyncio.Future[None]]()
-        """For each task whose inbox has taken messages, a future that is done when the task has them."""
+        self.racers: set[asyncio.Task[Any]] = set()
+        """The tasks that races have started. They end with the run."""
         self._stand_ins: list[tuple[object, Callable[[], Any]]] = []
         self._message_numbers = itertools.count(1)
         self._has_named_host = False

@@ -1,48 +1,79 @@
-"""A race that cancels its losers, and loses no message."""
+"""A race that cancels the inboxes of its losers, and loses no message."""
 
 import asyncio
 from collections.abc import Awaitable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from .._events import step_record
 from .._records._order import Order
 from .._runtime._agent_tasks import cancel_again, this_task
 from .._runtime._races import unwatch
 from ._execution import Execution
+from ._inboxes import Listener, Racer, racers_around
 from ._scopes import Scopes
 
-T = TypeVar("T")
+_TURNS = 10  # for messages to pass through gather or an inner race. `Order` hands over no other result so soon
 
 
-async def race(execution: Execution, branches: Sequence[Awaitable[T]]) -> tuple[int, T]:
-    """Returns the index and the result of the winner, when the others have ended."""
-    deliveries, name = execution.deliveries, _name_for_winner(execution.scopes)
-    racers = [asyncio.ensure_future(branch) for branch in branches]
+async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tuple[int, Any]:
+    """Returns the index and the result of the winner, when the inboxes of the others have ended."""
+    inboxes, name = execution.scopes.inboxes(), _name_for_winner(execution.scopes)
+    racers = [branch if asyncio.isfuture(branch) else _start(execution, branch) for branch in branches]
+    own = [racer for racer in racers if racer not in branches]
     for racer in racers:
         unwatch(racer)
-    stored = execution.journal.finished.get(name)
-    candidates = [racers[stored["value"]]] if stored else racers
+    candidates = racers
+    if stored := execution.journal.finished.get(name):
+        candidates = [racers[stored["value"]]]
+        inboxes.dismiss({*own, *(racers[at] for at in stored["dismissed"])} - {*candidates})
 
-    cancel = await _wait(candidates, asyncio.FIRST_COMPLETED)
-    first = [racer for racer in candidates if racer.done()]
-    for racer in racers:
-        _cancel(racer, deliveries.get(racer))
-    while not all(racer.done() for racer in racers):
-        cancel = await _wait(racers, asyncio.ALL_COMPLETED) or cancel
+    cancel = await _cancel_during(asyncio.wait(candidates, return_when=asyncio.FIRST_COMPLETED))
+    if execution.hold.stopped.done():  # the host cancels the branches
+        raise cancel or asyncio.CancelledError
+    first, late = [one for one in candidates if one.done()], [one for one in candidates if not one.done()]
+    listeners = inboxes.dismiss(late)
+    cancel = await _deliver(execution.scopes, listeners, late) or cancel
+    inboxes.losers -= {*racers} - {*own}  # the program can still await its tasks, so their later inboxes listen
 
-    returned = [racer for racer in racers if not racer.cancelled() and not racer.exception()]
-    if with_messages := [racer for racer in returned if racer in deliveries]:
-        deliveries[this_task()] = deliveries[with_messages[0]]  # for a race around this one
-        if cancel:
-            cancel_again(cancel)
-    elif cancel:
-        raise cancel
-    index = racers.index((with_messages or first)[0])
-    if name and not stored and racers[index] in returned:
+    heard = [racer for racer in (*late, *first) if racer in inboxes.with_messages and _has_returned(racer)]
+    if cancel:
+        for racer in own:
+            racer.cancel()
+        if not heard:
+            raise cancel
+        cancel_again(cancel)
+    index = racers.index(winner := (heard or first)[0])
+    if name and not stored and _has_returned(winner):
+        dismissed = [at for at, racer in enumerate(racers) if any(racer in one.owners for one in listeners)]
         execution.writer.stream(step_record({"begin": name}))
-        execution.writer.stream(step_record(record := {"step": name, "value": index}))
+        execution.writer.stream(step_record(record := {"step": name, "value": index, "dismissed": dismissed}))
         execution.journal.note_inner_outcome(record)
-    return index, racers[index].result()
+    return index, winner.result()
+
+
+def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:
+    async def run(caller: Racer) -> Any:
+        racers_around.set((*racers_around.get(), caller, this_task()))
+        return await branch
+
+    execution.racers.add(racer := asyncio.create_task(run(this_task())))
+    racer.add_done_callback(execution.racers.remove)
+    racer.add_done_callback(_has_returned)  # nobody else asks for the exception of a loser
+    return racer
+
+
+async def _deliver(scopes: Scopes, listeners: list[Listener], late: list[Racer]) -> asyncio.CancelledError | None:
+    """Lets the branches return the messages that their inboxes have begun to take, also after a cancel."""
+    inboxes, order, cancel = scopes.inboxes(), scopes.order(), None
+    order.deciding += 1
+    for listener in listeners:
+        while not listener.ended.is_set():
+            cancel = await _cancel_during(listener.ended.wait()) or cancel
+    for _ in range(_TURNS):
+        if any(racer in inboxes.with_messages and not racer.done() for racer in late):
+            cancel = await _cancel_during(asyncio.sleep(0)) or cancel
+    order.deciding -= 1
+    return cancel
 
 
 def _name_for_winner(scopes: Scopes) -> str:
@@ -54,16 +85,13 @@ def _name_for_winner(scopes: Scopes) -> str:
     return name
 
 
-async def _wait(racers: Sequence[asyncio.Future[Any]], until: str) -> asyncio.CancelledError | None:
+async def _cancel_during(wait: Awaitable[object]) -> asyncio.CancelledError | None:
     try:
-        await asyncio.wait(racers, return_when=until)
+        await wait
     except asyncio.CancelledError as cancel:
         return cancel
     return None
 
 
-def _cancel(racer: asyncio.Future[Any], delivery: asyncio.Future[None] | None) -> None:
-    if delivery and not delivery.done():
-        delivery.add_done_callback(lambda _: racer.cancel())
-    else:
-        racer.cancel()
+def _has_returned(racer: Racer) -> bool:
+    return racer.done() and not racer.cancelled() and not racer.exception()

@@ -3,6 +3,7 @@
 A scope is the agent, or the function of one step.
 """
 
+import weakref
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
@@ -14,6 +15,7 @@ from .._records._journal import Journal
 from .._records._order import ByName, Order, Verdict
 from .._runtime._mistakes import SharedNames
 from .._step import Attempt, current_attempt
+from ._inboxes import Inboxes
 
 
 @dataclass(frozen=True)
@@ -53,6 +55,7 @@ class Scopes:
         self.agent_has_raised = False
         self._frameworks: dict[str, ByName] = {}
         self._uses: Counter[str] = Counter()
+        self._inboxes = weakref.WeakKeyDictionary[ByName, Inboxes]()
         self._shared = SharedNames()
 
     def attempt(self) -> Attempt | None:
@@ -105,6 +108,10 @@ class Scopes:
         if prefix not in self._frameworks:
             self._frameworks[prefix] = ByName(entries_of(self._journal.scopes.get(prefix, ())))
         return self._frameworks[prefix]
+
+    def inboxes(self) -> Inboxes:
+        """Returns those of the caller's scope."""
+        return self._inboxes.setdefault(self.order(), Inboxes())
 
     def new_order(self, prefix: str) -> Order:
         """Returns the order for a scope that this host enters."""

@@ -10,10 +10,11 @@ from .._cluster._levels import ENDINGS, JOBS
 from .._errors import RunlogError, describe
 from .._events import Json, step_record, to_text
 from .._records._causes import cause_of
-from .._runtime._agent_tasks import cancel_again, this_task
+from .._runtime._agent_tasks import cancel_again
 from .._runtime._races import race_of_caller
 from .._step import key_of
 from ._execution import Execution
+from ._inboxes import Listener
 from ._task import Task
 from ._wait import Abandoned, Wait, warn_of_held_message
 
@@ -107,16 +108,14 @@ class _InboxTask(_WaitTask):
         super().__init__(execution, escaped, until)
         self._has_lost: Callable[[], bool] = (lambda: False) if listens else race_of_caller()
         self._cancel: asyncio.CancelledError | None = None
-        self._delivery: asyncio.Future[None] = execution.hold.loop.create_future()
+        journal = execution.journal
+        self._listener = Listener(is_taking=self.name in journal.finished and self.name not in journal.cancelled)
 
     async def finish(self) -> Any:
-        journal = self.execution.journal
-        if journal.finished.get(self.name, {}).get("value") and self.name not in journal.cancelled:
-            self.execution.deliveries[this_task()] = self._delivery
-        try:
-            inputs = await super().finish()
-        finally:
-            self._delivery.set_result(None)
+        inboxes = self.execution.scopes.inboxes()
+        with inboxes.opened(self._listener):
+            if inputs := await super().finish():
+                inboxes.with_messages.update(self._listener.owners)
         if self._cancel:
             cancel_again(self._cancel)
         return inputs
@@ -148,11 +147,14 @@ class _InboxTask(_WaitTask):
             events = [*(text.encode() for text in inbox["events"]), step_record(record)]
             try:
                 if inbox["events"]:
+                    self._listener.is_taking = True
                     self._cancel = await execution.writer.take(events)
-                    execution.deliveries[this_task()] = self._delivery
                 else:
                     await execution.writer.commit(events)
             except RunlogError as error:
+                self._listener.is_taking = False
+                if self._listener.is_dismissed:
+                    raise asyncio.CancelledError from None
                 if error.code != "invalid_event" or inbox == rejected:
                     raise
                 rejected = inbox  # somebody has cancelled one of the runs

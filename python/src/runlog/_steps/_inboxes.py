@@ -1,0 +1,59 @@
+"""The inboxes that a race can cancel. One inside a step belongs to that step, which a new host may skip."""
+
+import asyncio
+import weakref
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Any
+
+from .._runtime._agent_tasks import this_task
+
+Racer = asyncio.Future[Any]
+
+racers_around: ContextVar[tuple[Racer, ...]] = ContextVar("runlog_racers", default=())
+"""The branches in which the caller runs, and the tasks that wait for their races."""
+
+
+class Listener:
+    """One open inbox."""
+
+    def __init__(self, *, is_taking: bool) -> None:
+        self.owners = (*racers_around.get(), this_task())
+        self.is_taking, self.is_dismissed = is_taking, False
+        self.ended = asyncio.Event()
+
+    def dismiss(self) -> None:
+        """Cancels the inbox, unless the log has its result or is about to get it."""
+        if not self.is_taking and not self.is_dismissed:
+            self.owners[-1].cancel()
+        self.is_dismissed = True
+
+
+class Inboxes:
+    """Those of one scope."""
+
+    def __init__(self) -> None:
+        self.losers = weakref.WeakSet[Racer]()
+        self.with_messages = weakref.WeakSet[Racer]()
+        self._open: list[Listener] = []
+
+    @contextmanager
+    def opened(self, listener: Listener) -> Iterator[None]:
+        """Encloses an inbox from its call to its result."""
+        self._open.append(listener)
+        if not self.losers.isdisjoint(listener.owners):
+            listener.dismiss()
+        try:
+            yield
+        finally:
+            self._open.remove(listener)
+            listener.ended.set()
+
+    def dismiss(self, losers: Iterable[Racer]) -> list[Listener]:
+        """Dismisses the open and the later inboxes of some branches. It returns the open ones."""
+        self.losers |= (new := set(losers))
+        listeners = [one for one in self._open if not new.isdisjoint(one.owners)]
+        for listener in listeners:
+            listener.dismiss()
+        return listeners
