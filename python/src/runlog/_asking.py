@@ -9,7 +9,7 @@ from ._cluster._levels import DAILY_WORK, ENDINGS, JOBS, QUEUES, Levels
 from ._cluster._lists import time_of_date
 from ._cluster._nodes import Nodes, milliseconds, run_path
 from ._errors import RunlogError
-from ._events import Json
+from ._events import Json, without_none
 from ._input_files import naming_attachments
 from ._options import check_names
 
@@ -33,7 +33,7 @@ class Asking:
 
     async def ask(self, members: Json, key: str | None) -> str:
         """Creates a run with the members that are not None, and returns its id."""
-        body = {name: value for name, value in members.items() if value is not None}
+        body = without_none(members)
         new = [name for name in ("agent", "startAt", "limit") if name in body]
         new += [f"onBusy: {body['onBusy']}"] if body.get("onBusy") in ("enqueue", "interrupt") else []
         if of_jobs := [name for name in ("keepWaiting", "priority") if name in body]:
@@ -86,13 +86,6 @@ def checked_limit(limit: Limit | None) -> Limit | None:
             raise TypeError(f"limit must be a dict with `key` and `max`, not {limit!r}")
         check_names("limit", limit, ("key", "max"))
     return limit
-
-
-def checked_flag(name: str, flag: bool) -> bool:
-    """Returns an option, or raises TypeError. A text such as "false" would turn it on."""
-    if not isinstance(flag, bool):
-        raise TypeError(f"{name} must be True or False, not {flag!r}")
-    return flag
 
 
 def start_time(start_at: datetime | float | None) -> int | None:

@@ -14,7 +14,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
 
 from ._answers import FixedValues, Grant, History, RunInfo, ThreadInfo
-from ._asking import Asking, Limit, OnBusy, Priority, checked_flag, checked_limit, checked_priority, start_time
+from ._asking import Asking, Limit, OnBusy, Priority, checked_limit, checked_priority, start_time
 from ._check import Checked, check
 from ._cluster._access import read_access
 from ._cluster._following import follow_thread
@@ -30,7 +30,7 @@ from ._handler import LONGEST_INVOCATION, WakeHandler
 from ._holding._claims import MAX_TAKEOVERS, Claims
 from ._holding._leases import Hold
 from ._hosting import Host, Hosting, Outcome
-from ._options import check_names, with_checked_methods
+from ._options import check_names, flag_of, with_checked_methods
 from ._run import Agent, Run, declared
 from ._serving import Serving
 from ._session import Session, Settings
@@ -66,16 +66,15 @@ class _ScheduleOptions(_RunOptions, total=False):
     paused: bool | None
 
 
-class _Work(TypedDict):
-    work: float
-
-
-class _HandlerOptions(_Work, total=False):
-    within: float
+class _HostOptions(TypedDict, total=False):
     prefix: str
     concurrency: int
-    idle: float
     on_end: Callable[[Outcome], object] | None
+
+
+class _HandlerOptions(_HostOptions, total=False):
+    within: float
+    idle: float
 
 
 @with_checked_methods
@@ -124,7 +123,7 @@ class Client:
         nodes = ((urls,) if isinstance(urls, str) else tuple(urls)) if urls else read.servers
         headers = _checked_headers(headers, read.headers())
         self._first_session = Session(Settings(nodes, read, headers, lease, takeover, holder))
-        self._keep_waiting = checked_flag("keep_waiting", keep_waiting)
+        self._keep_waiting = flag_of(keep_waiting, "keep_waiting")
         self._max_takeovers = max_takeovers
 
     async def __aenter__(self) -> "Client":
@@ -195,11 +194,9 @@ class Client:
         fn: Callable[[Run[Input]], Awaitable[Result]],
         *,
         agent: TypedAgent[Input, Result],
-        prefix: str = "",
-        concurrency: int = 1000,
         idle: float | None = None,
-        on_end: Callable[[Outcome], object] | None = None,
         result: Literal[True] = True,
+        **options: "Unpack[_HostOptions]",
     ) -> None: ...
     @overload
     async def serve(
@@ -207,11 +204,9 @@ class Client:
         fn: Agent | None = None,
         *,
         agent: str | Agent | None = None,
-        prefix: str = "",
-        concurrency: int = 1000,
         idle: float | None = None,
-        on_end: Callable[[Outcome], object] | None = None,
         result: bool = False,
+        **options: "Unpack[_HostOptions]",
     ) -> None: ...
     async def serve(
         self,
@@ -247,12 +242,19 @@ class Client:
         fn: Callable[[Run[Input]], Awaitable[Result]],
         *,
         agent: TypedAgent[Input, Result],
+        work: float,
         result: Literal[True] = True,
         **options: "Unpack[_HandlerOptions]",
     ) -> WakeHandler: ...
     @overload
     def handler(
-        self, fn: Agent, *, agent: str | None = None, result: bool = False, **options: "Unpack[_HandlerOptions]"
+        self,
+        fn: Agent,
+        *,
+        work: float,
+        agent: str | None = None,
+        result: bool = False,
+        **options: "Unpack[_HandlerOptions]",
     ) -> WakeHandler: ...
     def handler(
         self,
@@ -378,8 +380,8 @@ class Client:
         members = _run_members(input, agent, limit, priority, timeout, metadata)
         window = self._session.settings.takeover if takeover is None else seconds_of(takeover, "takeover")
         members |= {"takeoverMs": milliseconds(window), "onBusy": on_busy, "threadId": thread_id}
-        members |= {"parentRunId": parent_run_id, "newBranch": checked_flag("new_branch", new_branch) or None}
-        keeps = self._keep_waiting if keep_waiting is None else checked_flag("keep_waiting", keep_waiting)
+        members |= {"parentRunId": parent_run_id, "newBranch": flag_of(new_branch, "new_branch") or None}
+        keeps = self._keep_waiting if keep_waiting is None else flag_of(keep_waiting, "keep_waiting")
         members |= {"keepWaiting": keeps or None, "startAt": start_time(start_at)}
         members |= {"runId": await self._new_run_id(thread_id, key) if run_id is None else run_id}
         return typed_id(self._tenant.in_program(await self._asking.ask(self._tenant.sent(members), key)), agent)
@@ -395,7 +397,7 @@ class Client:
         RunlogError with the code `not_retryable`. It does the same if a later step or a deferred child may have undone
         earlier work, unless `force` is set.
         """
-        retry_id = await self._asking.retry(self._tenant.in_cluster(run_id), force=checked_flag("force", force))
+        retry_id = await self._asking.retry(self._tenant.in_cluster(run_id), force=flag_of(force, "force"))
         return typed_id(self._tenant.in_program(retry_id), run_id.agent if isinstance(run_id, RunId) else None)
 
     @overload
@@ -445,7 +447,9 @@ class Client:
         members = _run_members(input, agent, limit, priority, timeout, metadata)
         members |= {"cron": cron, "zone": zone, "paused": paused}
         await self._levels.require(JOBS, "schedules")
-        return self._received(await self._nodes.send("PUT", self._schedule_path(schedule_id), members))
+        return self._received(
+            await self._nodes.send("PUT", schedule_path(self._tenant.in_cluster(schedule_id)), members)
+        )
 
     async def schedules(self, *, prefix: str | None = None) -> AsyncIterator[dict[str, Any]]:
         """Yields the schedules whose id begins with `prefix`, in order of their ids."""
@@ -456,7 +460,7 @@ class Client:
     async def unschedule(self, schedule_id: str) -> None:
         """Removes a schedule, if it exists. Its runs stay."""
         await self._levels.require(JOBS, "schedules")
-        await self._nodes.send("DELETE", self._schedule_path(schedule_id))
+        await self._nodes.send("DELETE", schedule_path(self._tenant.in_cluster(schedule_id)))
 
     @overload
     async def result(self, run_id: RunId[Result]) -> Result: ...
@@ -646,9 +650,8 @@ class Client:
         the start of a run. All of `metadata` must match.
         """
         runs = self._tenant.selection(prefix, thread_id) | {"status": status, "tool": tool} | period_of(since, until)
-        return await self._nodes.read(
-            "/v1/stats", runs | await query_of(Filter(metadata, agent=name_of_agent(agent)), self._levels)
-        )
+        runs |= await query_of(Filter(metadata, agent=name_of_agent(agent)), self._levels)
+        return await self._nodes.read("/v1/stats", runs)
 
     async def cancel(self, run_id: str, *, reason: str | None = None, within: float | timedelta | None = None) -> None:
         """Asks the host of a run to end it. A waiting run ends at once. It does nothing if the run has ended.
@@ -703,9 +706,6 @@ class Client:
 
     def _thread_path(self, thread_id: str) -> str:
         return thread_path(self._tenant.in_cluster(thread_id))
-
-    def _schedule_path(self, schedule_id: str) -> str:
-        return schedule_path(self._tenant.in_cluster(schedule_id))
 
     def _serving(
         self,

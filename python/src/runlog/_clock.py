@@ -65,7 +65,8 @@ class Clock:
 
     def members(self, until: int) -> Json:
         """Returns the members of a record from which a host with another clock learns when a wait ends."""
-        return {"until": until} | ({} if self._leaps is None else {"clock": self._description()})
+        clock = {"skew": self._most_skew, "leaps": self._leaps}
+        return {"until": until} | ({} if self._leaps is None else {"clock": clock})
 
     def convert(self, record: Json) -> None:
         """Changes the `until` in the record of another host to this clock."""
@@ -76,6 +77,3 @@ class Clock:
         if shift < 0:  # the log's time may have jumped. Then the hosts are right
             shift = min(0, shift + max(0, self._leaps - clock["leaps"]))
         record["until"] += shift
-
-    def _description(self) -> Json:
-        return {"skew": self._most_skew, "leaps": self._leaps}

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from ._events import Json
+from ._events import Json, object_in
 
 NOT_ANSWERED = '{"status":"interrupted","reason":"not_answered"}'
 """What a model sees for a call that has no result in the log."""
@@ -20,7 +20,7 @@ def without_untrusted(messages: list[Any]) -> list[Any]:
 def _is_untrusted(message: object) -> bool:
     if not isinstance(message, dict) or message.get("role") not in ("system", "developer"):
         return False
-    return isinstance(metadata := message.get("metadata"), dict) and "runlog.untrusted" in metadata
+    return "runlog.untrusted" in object_in(message, "metadata")
 
 
 def readable(messages: list[Json]) -> list[Json]:
@@ -57,3 +57,9 @@ def source_of(part: Json) -> tuple[str, Json]:
     if kind not in _KINDS or not isinstance(source, dict) or source.get("type") not in ("data", "url", "file"):
         raise ValueError(f"a message has a content part of the type {part.get('type')!r} that a model cannot read")
     return kind, source
+
+
+def new_messages(inputs: list[Json], known: set[str]) -> dict[str, Json]:
+    """Returns those of the user in an inbox, by their ids. A page can send all messages again."""
+    sent = (message for input in inputs for message in input.get("messages") or ())
+    return {one["id"]: one for one in sent if one.get("role") == "user" and one["id"] not in known}

@@ -6,6 +6,7 @@ import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from typing import Any
 
+from ._cluster._copies import Recent
 from ._cluster._nodes import Nodes, run_path
 from ._cluster._reading import members_of
 from ._errors import RunlogError
@@ -13,30 +14,7 @@ from ._events import Json
 from ._steps._execution import Execution
 from ._warnings import warn_once
 
-_MEMORY_CHARS = 32 << 20
-_ENTRY_CHARS = 200
-
-
-class _Memory:
-    """What a client has read last. Each later turn needs it again."""
-
-    def __init__(self) -> None:
-        self.texts: dict[object, str] = {}  # the least recently used one comes first
-        self._chars = 0
-
-    def keep(self, key: object, text: str) -> None:
-        self._forget(key)
-        self.texts[key] = text
-        self._chars += len(text) + _ENTRY_CHARS
-        while self._chars > _MEMORY_CHARS:
-            self._forget(next(iter(self.texts)))
-
-    def _forget(self, key: object) -> None:
-        if key in self.texts:
-            self._chars -= len(self.texts.pop(key)) + _ENTRY_CHARS
-
-
-_memories = weakref.WeakKeyDictionary[Nodes, _Memory]()
+_memories = weakref.WeakKeyDictionary[Nodes, Recent]()  # what a client has read last. Each later turn needs it again
 
 
 class EarlierRecords:
@@ -60,8 +38,8 @@ class EarlierRecords:
 
     async def once(self, find: Callable[["EarlierRecords", str], Awaitable[object]], run_id: str) -> Any:
         """Returns what a function has found out about an ended run, as a copy that has passed through JSON."""
-        memory = _memories.setdefault(self._nodes, _Memory())
-        text = memory.texts.get((find, run_id)) or json.dumps(await find(self, run_id))
+        memory = _memories.setdefault(self._nodes, Recent())
+        text = memory.get((find, run_id)) or json.dumps(await find(self, run_id)).encode()
         memory.keep((find, run_id), text)
         return json.loads(text)
 

@@ -65,3 +65,18 @@ def needs_metadata(needs: str | None) -> Json:
 def with_metadata(event: Json, metadata: Json | None) -> Json:
     """Returns the event with metadata, unless there is none."""
     return {**event, "metadata": metadata} if metadata else event
+
+
+def without_none(members: Json) -> Json:
+    """Returns the members that have a value."""
+    return {name: value for name, value in members.items() if value is not None}
+
+
+def object_in(holder: Json, name: str) -> Json:
+    """Returns a member if it is an object, or else an empty one."""
+    return value if isinstance(value := holder.get(name), dict) else {}
+
+
+def dicts_in(*lists: object) -> list[Json]:
+    """Returns the objects in those arguments that are lists."""
+    return [one for items in lists if isinstance(items, list | tuple) for one in items if isinstance(one, dict)]

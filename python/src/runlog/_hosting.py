@@ -64,7 +64,7 @@ class Host:
     max_takeovers: int
     shows_result: bool
     """Whether RUN_FINISHED gets what the agent returns."""
-    tenant: Tenant = field(default_factory=Tenant)
+    tenant: Tenant
     copies: Copies = field(default_factory=Copies)
 
 
@@ -128,14 +128,13 @@ class Hosting:
             failure = RuntimeError("the agent raised CancelledError")
             failure.__cause__ = error
         if self._execution:
-            if not self._hold.stopped.done():
+            if not self._hold.has_stopped:
                 await self._execution.finish(returned=failure is None)
             failure = self._execution.verdict.error or failure
             self._hold.probe.reach("end")
         elif isinstance(failure, RunlogError) and failure.code in _NOT_THE_AGENTS_FAULT:
             self._hold.stop(failure)
-        if self._hold.stopped.done():
-            raise asyncio.CancelledError
+        self._hold.check()
         if failure is None:
             try:
                 return await self._complete(result)
@@ -224,7 +223,7 @@ class Hosting:
 
     async def _leave(self, work: asyncio.Task[Outcome]) -> Outcome:
         """Cancels the agent, and tells the cluster what it needs to know after the hold has stopped."""
-        _release(self._hold)
+        self._hold.release()
         tasks = {work, *(self._execution.progress.tasks if self._execution else ())}
         for task in tasks:
             task.cancel()
@@ -305,13 +304,9 @@ class _WorkOrStop(asyncio.Future[None]):
         hold.stopped.add_done_callback(self._end)
 
     def cancel(self, msg: Any | None = None) -> bool:
-        _release(self._hold)
+        self._hold.release()
         return super().cancel(msg)
 
     def _end(self, _: object) -> None:
         if not self.done():
             self.set_result(None)
-
-
-def _release(hold: Hold) -> None:
-    hold.release("the caller gave the run up")

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from ._errors import RunlogError
+from ._events import dicts_in, object_in
 
 _LIMIT = 16 << 20  # of an event. An input is a part of the first event of its run
 _DATA_URL = re.compile(r"data:[^,]*;base64,")
@@ -31,9 +32,9 @@ def naming_attachments(input: Any) -> Iterator[None]:
 
 def _files(input: Any) -> Iterator[tuple[int, str]]:
     """Yields the length in base64 and the name of each file whose bytes are in the messages of an input."""
-    for message in _objects(input, "messages"):
-        for part in _objects(message, "content"):
-            source, metadata = _object(part, "source"), _object(part, "metadata")
+    for message in dicts_in(input.get("messages")) if isinstance(input, dict) else ():
+        for part in dicts_in(message.get("content")):
+            source, metadata = object_in(part, "source"), object_in(part, "metadata")
             value = source.get("value") or part.get("data") or part.get("url")
             if not isinstance(value, str):
                 continue
@@ -42,16 +43,6 @@ def _files(input: Any) -> Iterator[tuple[int, str]]:
                 name = metadata.get("filename") or part.get("filename")
                 kind = source.get("mimeType") or part.get("mimeType") or part.get("type")
                 yield len(value) - (prefix.end() if prefix else 0), str(name or kind)
-
-
-def _object(parent: dict[str, Any], name: str) -> dict[str, Any]:
-    value = parent.get(name)
-    return value if isinstance(value, dict) else {}
-
-
-def _objects(parent: Any, name: str) -> list[dict[str, Any]]:
-    values = parent.get(name) if isinstance(parent, dict) else None
-    return [value for value in values if isinstance(value, dict)] if isinstance(values, list | tuple) else []
 
 
 def _described(files: list[tuple[int, str]]) -> str:

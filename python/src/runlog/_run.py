@@ -7,13 +7,13 @@ import os
 from collections.abc import Awaitable, Callable, Collection, Coroutine
 from contextvars import ContextVar
 from datetime import datetime, timedelta, timezone
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast, get_args, overload
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypedDict, TypeVar, cast, get_args, overload
 
 from ._answers import EndStatus, History, Message, UsageSoFar
 from ._asking import Limit, checked_limit
 from ._cluster._history import read_questions_before
 from ._cluster._tenant import Tenant
-from ._events import Json, needs_metadata, with_metadata
+from ._events import Json, needs_metadata, with_metadata, without_none
 from ._options import with_checked_methods
 from ._retry import Backoff, Retry
 from ._runtime._calling import in_loop
@@ -33,6 +33,7 @@ T = TypeVar("T")
 
 if TYPE_CHECKING:  # the TypeVar of Python 3.10 has no default
     import typing_extensions
+    from typing_extensions import Unpack
 
     RunInput = typing_extensions.TypeVar("RunInput", default=dict[str, Any])
 
@@ -51,6 +52,11 @@ else:
 
 _REFUSAL_TIME = 0.02  # a thread that catches all exceptions in a loop must not spin
 _USUAL_OPTIONS = {is_exact: Options(keeps_types=True, is_exact=is_exact) for is_exact in (False, True)}
+
+
+class _Attempts(TypedDict, total=False):
+    retry: Retry | None
+    timeout: float | timedelta | None
 
 
 @with_checked_methods
@@ -86,8 +92,8 @@ class Run(Generic[RunInput]):
     scheduled_at: datetime | None
     """In a run that a schedule has created: the time that it stands for, in UTC. The run can start later."""
 
-    def __init__(self, execution: Execution, tenant: Tenant | None = None) -> None:
-        self._execution, self._tenant = execution, tenant or Tenant()
+    def __init__(self, execution: Execution, tenant: Tenant) -> None:
+        self._execution, self._tenant = execution, tenant
         self._declared: AnyAgent | None = None
         hold, in_program = execution.hold, self._tenant.in_program
         self.run_id, self.thread_id, self.epoch = in_program(hold.run_id), in_program(hold.thread_id), hold.epoch
@@ -113,23 +119,11 @@ class Run(Generic[RunInput]):
 
     @overload
     async def step(
-        self,
-        name: str,
-        fn: Callable[[Step], Awaitable[T]],
-        *,
-        repeat: bool = True,
-        retry: Retry | None = None,
-        timeout: float | timedelta | None = None,
+        self, name: str, fn: Callable[[Step], Awaitable[T]], *, repeat: bool = True, **options: "Unpack[_Attempts]"
     ) -> T: ...
     @overload
     async def step(
-        self,
-        name: str,
-        fn: Callable[[Step], T],
-        *,
-        repeat: bool = True,
-        retry: Retry | None = None,
-        timeout: float | timedelta | None = None,
+        self, name: str, fn: Callable[[Step], T], *, repeat: bool = True, **options: "Unpack[_Attempts]"
     ) -> T: ...
     async def step(
         self,
@@ -166,38 +160,19 @@ class Run(Generic[RunInput]):
         fn: Callable[[Step], Awaitable[T]],
         *,
         repeat: Literal[True] = True,
-        retry: Retry | None = None,
-        timeout: float | timedelta | None = None,
+        **options: "Unpack[_Attempts]",
     ) -> T: ...
     @overload
     async def tool(
-        self,
-        call_id: str,
-        fn: Callable[[Step], T],
-        *,
-        repeat: Literal[True] = True,
-        retry: Retry | None = None,
-        timeout: float | timedelta | None = None,
+        self, call_id: str, fn: Callable[[Step], T], *, repeat: Literal[True] = True, **options: "Unpack[_Attempts]"
     ) -> T: ...
     @overload
     async def tool(
-        self,
-        call_id: str,
-        fn: Callable[[Step], Awaitable[T]],
-        *,
-        repeat: bool = True,
-        retry: Retry | None = None,
-        timeout: float | timedelta | None = None,
+        self, call_id: str, fn: Callable[[Step], Awaitable[T]], *, repeat: bool = True, **options: "Unpack[_Attempts]"
     ) -> T | str: ...
     @overload
     async def tool(
-        self,
-        call_id: str,
-        fn: Callable[[Step], T],
-        *,
-        repeat: bool = True,
-        retry: Retry | None = None,
-        timeout: float | timedelta | None = None,
+        self, call_id: str, fn: Callable[[Step], T], *, repeat: bool = True, **options: "Unpack[_Attempts]"
     ) -> T | str: ...
     async def tool(
         self,
@@ -420,7 +395,7 @@ def _child(input: Any, agent: AnyAgent | None, **more: object) -> Json:
     input, agent = written_input(input, agent), name_of_agent(agent)
     if not isinstance(input, dict):
         raise TypeError(f"the input of a child must be a dict, not {type(input).__name__}")
-    return {name: value for name, value in {"input": input, "agent": agent, **more}.items() if value is not None}
+    return without_none({"input": input, "agent": agent, **more})
 
 
 Agent = Callable[[Run[Any]], Awaitable[Any]]

@@ -87,7 +87,7 @@ class Serving:
             return
         presence = asyncio.create_task(self._show_presence())
         try:
-            await self._slots.any_free()
+            await self._slots.until(lambda free: free > 0)
         finally:
             presence.cancel()
 
@@ -149,7 +149,7 @@ class Serving:
 
     def _release_runs(self) -> None:
         for hold in self._tasks.values():
-            hold.release("the caller gave the run up")
+            hold.release()
 
     async def _leave(self, has_claims: bool) -> None:
         while self._tasks:

@@ -6,7 +6,7 @@ import itertools
 import os
 import uuid
 import weakref
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 
@@ -103,15 +103,13 @@ class Session:
             await self.appends.close()
             await self.nodes.close()
 
-    async def _stop(self, stop: Callable[[Leases], Awaitable[None]]) -> None:
-        async def stopped(session: Session) -> None:
-            await stop(session.leases)
+    async def _stop(self, stop: Callable[[Leases], Coroutine[None, None, None]]) -> None:
 
         self._is_stopped = True
-        invocations = [asyncio.create_task(in_loop(loop, stopped(one))) for one, loop in [*self._invocations.items()]]
-        await stopped(self)
-        if invocations:
-            await asyncio.wait(invocations)  # the end of an invocation's event loop cancels its task
+        tasks = [asyncio.create_task(in_loop(loop, stop(one.leases))) for one, loop in [*self._invocations.items()]]
+        await stop(self.leases)
+        if tasks:
+            await asyncio.wait(tasks)  # the end of an invocation's event loop cancels its task
 
 
 def _follow(nodes: Nodes, leader: Nodes) -> None:

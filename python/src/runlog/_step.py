@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import Context, ContextVar, copy_context
 from typing import Any
 
-from ._events import WITHDRAWN, Json, call_events, step_record, to_text
+from ._events import WITHDRAWN, Json, call_events, step_record, to_text, without_none
 from ._holding._live_message import LiveMessage
 from ._holding._writer import Writer
 from ._options import check_names, meant_by, with_checked_methods
@@ -153,7 +153,7 @@ class Attempt:
         """Withdraws the messages of an attempt that gets no outcome. Its tokens count, also if the host has stopped."""
         for message in self._messages():
             message.withdraw()
-        if self.writer.has_stopped and (usage := self.members.pop("usage", None)):
+        if self.writer.hold.has_stopped and (usage := self.members.pop("usage", None)):
             self.writer.add_after_stop(step_record({"usage": usage}))
 
     @contextmanager
@@ -206,7 +206,7 @@ class Step:
         The members are those of AG-UI: `provider`, `model`, `inputTokens`, `outputTokens`, `cachedInputTokens` and so
         on. `inputTokens` includes the cached ones.
         """
-        given = {name: value for name, value in tokens.items() if value is not None}
+        given = without_none(tokens)
         for name, value in given.items():
             is_count = type(value) is int and value >= 0
             if not (isinstance(value, str) if name in ("provider", "model") else is_count):

@@ -79,8 +79,8 @@ class File:
     @property
     def link(self) -> str:
         """Its URL or its id at the provider. It is empty for data."""
-        source = self.part.get("source")
-        link = str(source.get("value") or "") if isinstance(source, dict) and source.get("type") != "data" else ""
+        source = _object(self.part.get("source"))
+        link = str(source.get("value") or "") if source.get("type") != "data" else ""
         return re.sub(r"^.*\bfiles/(?=\w{10})", "", link)  # Gemini quotes only the id
 
     def is_quoted(self, call: Call) -> bool:

@@ -17,9 +17,14 @@ async def read_history(nodes: Nodes, thread_id: str) -> Json:
         page = await nodes.read(thread_path(thread_id), messages="false", limit=100, before=page["nextCursor"])
 
 
+async def read_branch(nodes: Nodes, run_id: str, known: str | None = None) -> Json:
+    """Returns the transcript of a run's branch, up to the run's question."""
+    return await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch", known=known)
+
+
 async def read_questions_before(nodes: Nodes, thread_id: str, run_id: str) -> list[Json]:
     """Returns the questions of the runs that a run follows."""
-    branch = await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch")
+    branch = await read_branch(nodes, run_id)
     return _asked_by(branch["runIds"][:-1], await nodes.read(thread_path(thread_id), messages="false", limit=1))
 
 

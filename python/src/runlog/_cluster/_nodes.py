@@ -7,15 +7,16 @@ import math
 import random
 import re
 import time
-from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from http import HTTPStatus
+from typing import TypeVar
 from urllib.parse import quote, urlencode, urlsplit
 
 import httpx
 
 from .._errors import RunlogError
-from .._events import Json, to_bytes
+from .._events import Json, to_bytes, without_none
 from .._tracing import traceparent_for
 from ._access import Access
 from ._connections import Connections
@@ -23,9 +24,14 @@ from ._foreign import json_of, problem_of
 from ._http import Answer, InvalidRequest, NoAnswer, Request, Silence, ThroughProxy, Transport, needs_proxy
 from ._rejections import LookUp, settle
 
+T = TypeVar("T")
+
 logger = logging.getLogger("runlog")
 
 TRANSIENT = {408, 429, 500, 502, 503, 504}
+OLD_CLUSTER = ("not_found", "upgrade_pending")
+"""The codes of a node that does not know a request."""
+
 POLL_TIME = 5.0
 """How long a request waits at a node. It is short, so that a client soon leaves a node that hangs."""
 BLOCKED_TIME = 60.0
@@ -109,7 +115,7 @@ class Nodes:
         """Sends a GET that sees all acknowledged writes. Parameters that are None are left out."""
         query = (query or {}) | {name.rstrip("_"): value for name, value in more.items()}
         query |= {"consistency": "linearizable", "waitMs": milliseconds(wait) or None}
-        given = {name: query_text(value) for name, value in query.items() if value is not None}
+        given = {name: str(one).lower() if isinstance(one, bool) else one for name, one in without_none(query).items()}
         return await self.send("GET", f"{path}?{urlencode(given)}", patience=patience, wait=wait)
 
     async def send(
@@ -140,11 +146,7 @@ class Nodes:
         for failures in itertools.count(1):
             url, silence = self.current, _silence(len(content), wait + (min(late, _SHORT_TIME) if short else late))
             try:
-                answer = await self._open(Request(method, url, path, encoded, content, silence, moves=wait > 0))
-                try:
-                    data = await answer.read()
-                finally:
-                    await answer.close()
+                answer, data = await self._fetch(Request(method, url, path, encoded, content, silence, moves=wait > 0))
             except InvalidRequest:
                 raise RunlogError("bad_request", "a key or a producer contains control characters") from None
             except NoAnswer as error:
@@ -175,6 +177,22 @@ class Nodes:
                     raise failure
                 await self._pause(failures - self.count, failure)
         raise AssertionError("the loop has no end")
+
+    async def when_upgraded(self, request: Callable[[], Awaitable[T]], warning: str) -> T:
+        """Repeats a request until a node knows it."""
+        has_warned = False
+        while True:
+            url = self.current
+            try:
+                return await request()
+            except RunlogError as error:
+                if error.code not in OLD_CLUSTER:
+                    raise
+                if not has_warned:
+                    logger.warning("%s: %s", warning, error)
+            has_warned = True
+            self.leave(url)
+            await asyncio.sleep(0.5)
 
     def _short_attempts(self, path: str) -> int:
         return _SHORT_ATTEMPTS if self.count == 1 and _QUICK_ROUTES.match(path) else 0
@@ -223,11 +241,7 @@ class Nodes:
 
         async def is_silent() -> bool:
             try:
-                answer = await self._open(Request("GET", url, "/v1/access", [], b"", seconds))
-                try:
-                    await answer.read()
-                finally:
-                    await answer.close()
+                await self._fetch(Request("GET", url, "/v1/access", [], b"", seconds))
             except (RunlogError, NoAnswer) as error:  # after the first, the client was closed
                 return isinstance(error, NoAnswer)
             return False
@@ -274,12 +288,17 @@ class Nodes:
             if answer is not None:
                 await answer.close()
 
+    async def _fetch(self, request: Request) -> tuple[Answer, bytes]:
+        answer = await self._open(request)
+        try:
+            return answer, await answer.read()
+        finally:
+            await answer.close()
+
     async def _open(self, request: Request) -> Answer:
-        if self._own_headers:
-            request = request._replace(headers=[*_encoded(dict(self._own_headers)), *request.headers])
         if self._closed:
             raise RunlogError("closed", "the client was closed")
-        headers = [*self._headers, *request.headers]
+        headers = [*self._headers, *_encoded(dict(self._own_headers)), *request.headers]
         parent = traceparent_for(request.method, request.path)
         if parent and not any(name.lower() == b"traceparent" for name, _ in headers):
             headers.append((b"traceparent", parent))
@@ -328,11 +347,6 @@ def _base_of(url: str) -> str:
     if parts.scheme not in ("http", "https") or not parts.hostname:
         raise ValueError(f"{url!r} is not the address of a node. An example is http://127.0.0.1:4437")
     return f"{parts.scheme}://{parts.netloc}{parts.path.rstrip('/')}"
-
-
-def query_text(value: object) -> str:
-    """Returns the text of a query parameter."""
-    return str(value).lower() if isinstance(value, bool) else str(value)
 
 
 def milliseconds(seconds: float) -> int:

@@ -9,7 +9,7 @@ from typing import Any
 
 from .._errors import RunlogError
 from .._events import Json
-from ._nodes import POLL_TIME, Nodes, logger, run_path, thread_path
+from ._nodes import POLL_TIME, Nodes, run_path, thread_path
 
 _AFTER_NOTHING = 0.2  # an old node does not wait for the end of a run
 _LARGEST_PAGE = 10_000
@@ -92,31 +92,17 @@ async def read_step_records(nodes: Nodes, run_id: str, thread_id: str, *, answer
     It waits until all nodes have a version with step records. An older node would show their content to readers. If
     the run `answers` questions that an earlier run may have answered, it also waits for a node that reports its steps.
     """
-    found, offset, warned = StepRecords(), 0, False
+    found, offset, path = StepRecords(), 0, run_path(run_id, "/records")
+
+    async def read_page() -> Json:
+        url, others = nodes.current, None if offset else "true"
+        page = await nodes.read(path, from_=offset, limit=_LARGEST_PAGE, rows="true", earlier=others, retried=others)
+        if answers and not offset and "earlier" not in page and not await _is_first_answer(nodes, run_id, thread_id):
+            raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
+        return page
+
     while True:
-        url = nodes.current
-        try:
-            others = None if offset else "true"
-            path = run_path(run_id, "/records")
-            page = await nodes.read(
-                path, from_=offset, limit=_LARGEST_PAGE, rows="true", earlier=others, retried=others
-            )
-            if (
-                answers
-                and not offset
-                and "earlier" not in page
-                and not await _is_first_answer(nodes, run_id, thread_id)
-            ):
-                raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
-        except RunlogError as error:
-            if error.code not in ("not_found", "upgrade_pending"):
-                raise
-            if not warned:
-                logger.warning("run %s waits until the nodes have a newer version: %s", run_id, error)
-            warned = True
-            nodes.leave(url)
-            await asyncio.sleep(0.5)
-            continue
+        page = await nodes.when_upgraded(read_page, f"run {run_id} waits until the nodes have a newer version")
         found.answered = min(found.answered, time.monotonic())
         found.own += [row if type(row) is list and type(row[3]) is dict else _row_of(row) for row in page["records"]]
         found.earlier += page.get("earlier") or ()

@@ -6,7 +6,7 @@ import math
 import uuid
 
 from .._cluster._copies import MIN_BYTES
-from .._cluster._nodes import POLL_TIME, Nodes, logger, milliseconds
+from .._cluster._nodes import OLD_CLUSTER, POLL_TIME, Nodes, milliseconds
 from .._errors import RunlogError
 from .._events import Json
 from ._slots import Slots
@@ -18,7 +18,6 @@ _MAX_RUNS = 1000  # that one claim can ask for
 # A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a whole
 # burst.
 _FEW_RUNS = 4
-_OLD_CLUSTER = ("not_found", "upgrade_pending")
 
 
 class Claims:
@@ -29,7 +28,6 @@ class Claims:
         self._nodes, self._terms = nodes, terms
         self._unanswered: uuid.UUID | None = None  # the key of a claim that may have got runs
         self._portion = _FEW_RUNS  # the most runs that the next claim asks for
-        self._warned = False
         self._instance = uuid.uuid4().hex  # these claims do not get a run again that they have given back
 
     async def claim(self, slots: Slots, wait: float) -> list[Json]:
@@ -38,7 +36,8 @@ class Claims:
         count = min(slots.free, self._portion, _MAX_RUNS)
         ending = asyncio.create_task(self._end_early(key, slots, count))
         try:
-            runs = await self._send_until_known(key, count, wait)
+            warning = "serve waits until all nodes have a version with claims"
+            runs = await self._nodes.when_upgraded(lambda: self._send(key, count, wait, math.inf), warning)
         finally:
             ending.cancel()
         self._unanswered, self._portion = None, max(_FEW_RUNS, len(runs) * 3 // 2)
@@ -61,34 +60,19 @@ class Claims:
         """Says that this host is gone, so that the next ready run wakes another one at once."""
         path = f"/v1/claims?instance={self._instance}&leaves=true"
         with contextlib.suppress(RunlogError):  # then the wake comes a lease later
-            await self._nodes.send("POST", path, {**self._terms, "max": 0}, final=_OLD_CLUSTER)
+            await self._nodes.send("POST", path, {**self._terms, "max": 0}, final=OLD_CLUSTER)
 
     async def _end_early(self, key: uuid.UUID, slots: Slots, count: int) -> None:
         """Ends a claim when a parent takes one of its slots back. The claim's own answer has the runs."""
-        await slots.fewer_free(count)
+        await slots.until(lambda free: free < count)
         with contextlib.suppress(RunlogError):
             await self._send(key, 0, 0.0, 2.0)
-
-    async def _send_until_known(self, key: uuid.UUID, count: int, wait: float) -> list[Json]:
-        """Repeats a claim until the nodes have a version that knows claims."""
-        while True:
-            url = self._nodes.current
-            try:
-                return await self._send(key, count, wait, math.inf)
-            except RunlogError as error:
-                if error.code not in _OLD_CLUSTER:
-                    raise
-                if not self._warned:
-                    logger.warning("serve waits until all nodes have a version with claims: %s", error)
-                self._warned = True
-                self._nodes.leave(url)
-                await asyncio.sleep(0.5)
 
     async def _send(self, key: uuid.UUID, count: int, wait: float, patience: float) -> list[Json]:
         body, headers = {**self._terms, "max": count, "waitMs": milliseconds(wait)}, {"Idempotency-Key": key}
         path = f"/v1/claims?instance={self._instance}&messageBytes={MIN_BYTES}"
         answer = await self._nodes.send(
-            "POST", path, body, headers=headers, patience=patience, wait=wait, final=_OLD_CLUSTER
+            "POST", path, body, headers=headers, patience=patience, wait=wait, final=OLD_CLUSTER
         )
         times = {name: answer.get(name) for name in ("now", "clock", "leaps", "skippedMs", "stayMs")}
         waited = answer.get("waitedMs") or 0

@@ -58,7 +58,7 @@ class Gate:
         """
         self.holds_back = True
         self._release_if_quiet()
-        while not self._hold.stopped.done():
+        while not self._hold.has_stopped:
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.wait([self._hold.stopped])
         raise asyncio.CancelledError

@@ -14,10 +14,10 @@ from contextvars import Context
 import httpx
 
 from .._clock import Clock
-from .._cluster._nodes import BLOCKED_TIME, Nodes, milliseconds, run_path
+from .._cluster._nodes import BLOCKED_TIME, OLD_CLUSTER, Nodes, milliseconds, run_path
 from .._cluster._reading import find_run
 from .._errors import RunlogError
-from .._events import Json, to_bytes
+from .._events import Json, to_bytes, without_none
 from ._cancels import Cancels
 from ._drain import LastRequests, avoid_silent_nodes
 from ._probe import Probe
@@ -52,7 +52,7 @@ class Hold:
         self.pid = os.getpid()
         self.is_cut_off = False
         """Whether the end of a serverless invocation has stopped the work."""
-        self.is_child, self.has_limit = bool(run.get("callerRunId")), bool(run.get("limit"))
+        self.has_limit = bool(run.get("limit"))
         self.caller_status: str | None = run.get("callerStatus")
         self.scheduled_at: int | None = run.get("scheduledAt")
         self.clock = Clock(run, asked)
@@ -103,6 +103,16 @@ class Hold:
         """Whether new steps must wait for the next host."""
         return self.drain_began.done()
 
+    @property
+    def has_stopped(self) -> bool:
+        """Whether `stopped` has its reason."""
+        return self.stopped.done()
+
+    def check(self) -> None:
+        """Cancels the caller if the work has stopped."""
+        if self.has_stopped:
+            raise asyncio.CancelledError
+
     def later(self, seconds: float, callback: Callable[..., object], *arguments: object) -> asyncio.TimerHandle:
         """Sets a timer. asyncio keeps the context of a cancelled one until its time, so that must not have the run."""
         return self.loop.call_later(seconds, callback, *arguments, context=Context())
@@ -114,16 +124,16 @@ class Hold:
 
     def stop(self, reason: RunlogError) -> None:
         """Stops the work on the run. The first reason counts."""
-        if not self.stopped.done():
+        if not self.has_stopped:
             self.stopped.set_result(reason)
 
-    def release(self, why: str) -> None:
+    def release(self, why: str = "the caller gave the run up") -> None:
         """Stops the work, so that another host continues it."""
         self.stop(RunlogError("released", why))
 
     def release_until(self, what: Json) -> None:
         """Stops the work, so that any host continues it after a time, a message or the end of a child."""
-        if not self.stopped.done():
+        if not self.has_stopped:
             self.waits_for = what
             self.release("the run waits")
 
@@ -223,12 +233,12 @@ class Leases:
     async def give_back(self, hold: Hold, why: str) -> bool:
         """Leaves a claimed run to other hosts. It returns False if the node is too old for that."""
         assert hold.claim is not None
-        path, old = run_path(hold.run_id, "/give-back"), ("not_found", "upgrade_pending")
+        path = run_path(hold.run_id, "/give-back")
         body = {"instance": hold.claim["instance"], "message": why}
         try:
-            await self._nodes.send("POST", path, body, headers={"Run-Epoch": hold.epoch}, final=old)
+            await self._nodes.send("POST", path, body, headers={"Run-Epoch": hold.epoch}, final=OLD_CLUSTER)
         except RunlogError as error:
-            if error.code in old:
+            if error.code in OLD_CLUSTER:
                 return False
             raise
         return True
@@ -293,7 +303,7 @@ class Leases:
     def _end_drain(self) -> None:
         for hold in self._holds.values():
             hold.cleanup_time = _CLEANUP_TIME_AFTER_DRAIN
-            hold.is_cut_off |= self.is_invocation and not hold.stopped.done()
+            hold.is_cut_off |= self.is_invocation and not hold.has_stopped
         self._release_all()
         self.last_requests.limit(lambda: len(self._holds))
 
@@ -327,16 +337,14 @@ class Leases:
             self._acquiring.remove(run_id)
 
     async def _create(self, run_id: str | None, thread_id: str | None, new: Json, wait: float) -> Json:
-        named = {"runId": run_id, "threadId": thread_id, **new}
-        body: Json = {name: value for name, value in named.items() if value is not None}
+        body = without_none({"runId": run_id, "threadId": thread_id, **new})
         body |= {**self.terms(), "takeoverMs": milliseconds(self.takeover), "retries": True}
         key = {"Idempotency-Key": uuid.uuid4()}
         return await self._nodes.send("POST", "/v1/runs", body, headers=key, patience=_patience(wait))
 
     async def _take(self, run_id: str, agent: str | None, wait: float) -> Json:
         held = min(wait, 10.0)
-        body = {**self.terms(), "waitMs": math.ceil(held * 1000), "retries": True}
-        body |= {} if agent is None else {"agent": agent}
+        body = without_none({**self.terms(), "waitMs": math.ceil(held * 1000), "retries": True, "agent": agent})
         key = {"Idempotency-Key": uuid.uuid4()}
         path = run_path(run_id, "/lease")
         return await self._nodes.send("POST", path, body, headers=key, patience=_patience(wait), wait=held)

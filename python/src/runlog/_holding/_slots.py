@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import OrderedDict
+from collections.abc import Callable
 
 
 class Slots:
@@ -51,14 +52,8 @@ class Slots:
             turn.set()
         self._changed.set()
 
-    async def any_free(self) -> None:
-        """Returns as soon as the host can claim a run."""
-        while not self.free:
-            self._changed.clear()
-            await self._changed.wait()
-
-    async def fewer_free(self, count: int) -> None:
-        """Returns as soon as fewer than `count` slots are free."""
-        while self.free >= count:
+    async def until(self, condition: Callable[[int], bool]) -> None:
+        """Returns as soon as the number of free slots meets a condition."""
+        while not condition(self.free):
             self._changed.clear()
             await self._changed.wait()

@@ -82,11 +82,6 @@ class Writer:
         self._broken = False
 
     @property
-    def has_stopped(self) -> bool:
-        """Whether only `add_after_stop` adds events."""
-        return self.hold.stopped.done()
-
-    @property
     def is_idle(self) -> bool:
         """Whether all accepted events are stored."""
         return not self._queue
@@ -104,7 +99,7 @@ class Writer:
         """
         text = to_bytes(delta)[1:-1]
         with self._lock:
-            if self.hold.stopped.done() or (self._queue and self._queue[-1].join(speaker, head, text)):
+            if self.hold.has_stopped or (self._queue and self._queue[-1].join(speaker, head, text)):
                 return
             append = self._add(head + text + _DELTA_END)
             append.last_said[speaker] = len(append.events) - 1
@@ -125,8 +120,7 @@ class Writer:
             append.stored.append(stored := self.hold.loop.create_future())
             self._wake()
             await stored
-        if self.hold.stopped.done():
-            raise asyncio.CancelledError
+        self.hold.check()
 
     async def commit(self, events: Sequence[Json | bytes], first: FirstEvents | None = None) -> None:
         """Stores events in one append, after all earlier ones. An event in bytes stays as it is.
@@ -134,25 +128,23 @@ class Writer:
         If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the hold has stopped, it raises
         CancelledError, so that no handler of the agent carries on.
         """
-        if not self.hold.stopped.done():
-            await self._enqueue(events, first)
-        if self.hold.stopped.done():
-            raise asyncio.CancelledError
+        self.hold.check()
+        await self._enqueue(events, first)
+        self.hold.check()
 
     async def take(self, events: Sequence[Json | bytes]) -> asyncio.CancelledError | None:
         """Like `commit`, for an append that takes queued runs. It can have several large events.
 
         If the caller is cancelled meanwhile, this returns that cancel when the events are stored.
         """
-        if self.hold.stopped.done():
-            raise asyncio.CancelledError
+        self.hold.check()
         stored, cancel = self._enqueue(events, takes=True), None
-        while not stored.done() and not self.hold.stopped.done():
+        while not stored.done() and not self.hold.has_stopped:
             try:
                 await asyncio.wait([stored])
             except asyncio.CancelledError as error:
                 cancel = error
-        if self.hold.stopped.done():
+        if self.hold.has_stopped:
             stored.cancel()
             raise asyncio.CancelledError
         if rejection := stored.exception():
@@ -216,7 +208,7 @@ class Writer:
 
     def _share(self, data: bytes) -> _Append | None:
         with self._lock:
-            if self.hold.stopped.done():
+            if self.hold.has_stopped:
                 return None
             append = self._add(data)
             append.last_said.clear()
@@ -268,7 +260,7 @@ class Writer:
             self._wake()
 
     def _waits_as_passenger(self) -> bool:
-        if not self._has_only_text() or self.has_stopped:
+        if not self._has_only_text() or self.hold.has_stopped:
             return False
         self._is_offered = self._is_offered or self._appends.offer(self)
         return self._is_offered

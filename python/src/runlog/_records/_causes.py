@@ -11,7 +11,7 @@ import math
 from typing import Any
 
 from .._errors import members_of, message_of, original_of
-from .._events import Json, to_bytes
+from .._events import Json, to_bytes, without_none
 from ._classes import class_name, loaded_class
 
 MAX_TEXT_BYTES = 32 << 10
@@ -40,7 +40,7 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> Json:
         "attributes": _attributes_of(error) or None,
         "exceptions": members or None,
     }
-    return {name: value for name, value in cause.items() if value is not None}
+    return without_none(cause)
 
 
 def exception_of(cause: Json) -> BaseException:

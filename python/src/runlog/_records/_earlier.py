@@ -87,7 +87,8 @@ class Earlier:
         for step in self.tools:
             if not step.result:
                 continue
-            asking = (n for n, message in enumerate(messages) if step.call_id in _calls_of(message))
+            calls = ((n, call) for n, message in enumerate(messages) for call in message.get("toolCalls") or ())
+            asking = (n for n, call in calls if call["id"] == step.call_id)
             at = max(asking, default=len(messages) - 1) + 1
             while at < len(messages) and messages[at]["role"] == "tool":
                 at += 1
@@ -100,10 +101,6 @@ class Earlier:
 def value_of(record: Json) -> object:
     """Returns what a tool has returned. Its record has the `content` of the result."""
     return json.loads(record["content"]) if record["result"] == "json" else record["content"]
-
-
-def _calls_of(message: Json) -> list[str]:
-    return [call["id"] for call in message.get("toolCalls") or ()]
 
 
 def with_content(stored: Json) -> Json:

@@ -4,7 +4,7 @@ import math
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 
-from .._cluster._nodes import Nodes, run_path
+from .._cluster._nodes import Nodes
 from .._cluster._reading import StepRecords, read_input, read_other_events, read_step_records
 from .._events import WITHDRAWN, Json
 from .._holding._leases import Hold
@@ -72,10 +72,9 @@ class Journal:
             record = with_content(stored) | {"retried": True}  # tokens in its value do not count for this run
             if not (name := name_of(record)):
                 continue
-            if stored.get("optional"):
-                record["optional"] = True
             self.note_record(record, -2)  # a tool that has begun there is not the tool of a later call
             if stored.get("optional"):
+                record["optional"] = True
                 self.begins.pop(name, None)
             else:
                 self.scopes[scope_of(name)].append((record, 0, 0))
@@ -236,11 +235,6 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
     journal.takeovers -= sum(offset > last_result for offset in waits)
     journal.scopes[""] = _without_graphs(journal.scopes[""])
     return journal
-
-
-async def read_branch(nodes: Nodes, run_id: str) -> Json:
-    """Returns the transcript of a run's branch, up to the run's question."""
-    return await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch")
 
 
 def _complete(record: Json, offset: int, events: dict[int, Json]) -> None:

@@ -5,7 +5,7 @@ import json
 import re
 from typing import Any
 
-from .._events import Json, step_record
+from .._events import Json, dicts_in, step_record
 
 # With these limits, a record fits into one append.
 _INSTRUCTION_CHARS = 100_000
@@ -32,20 +32,16 @@ def told_record(step: str, request: Json, stored: set[str]) -> Json:
 
 
 def _told_in(request: Json) -> Json:
-    conversation = _dicts_in(request.get("messages"), request.get("input"))
+    conversation = dicts_in(request.get("messages"), request.get("input"))
     given = [request.get(name) for name in ("instructions", "system", "systemInstruction", "system_instruction")]
     texts = _texts_in([*given, *(one for one in conversation if one.get("role") in ("system", "developer"))])
-    names = [name for tool in _dicts_in(request.get("tools"), request.get("functions")) for name in _names_of(tool)]
+    names = [name for tool in dicts_in(request.get("tools"), request.get("functions")) for name in _names_of(tool)]
     settings = {name: value for name, value in request.items() if _SETTING.fullmatch(name.replace("_", "").lower())}
     return {
         "instructions": _shortened("\n\n".join(texts), _INSTRUCTION_CHARS),
         "tools": [str(name)[:_NAME_CHARS] for name in names[:_MAX_TOOLS]],
         "settings": {name: _storable(value) for name, value in settings.items() if value is not None},
     }
-
-
-def _dicts_in(*lists: object) -> list[Json]:
-    return [one for items in lists if isinstance(items, list | tuple) for one in items if isinstance(one, dict)]
 
 
 def _texts_in(value: object) -> list[str]:
@@ -58,9 +54,9 @@ def _texts_in(value: object) -> list[str]:
 
 def _names_of(tool: Json) -> list[object]:
     """A tool of the provider has only a type, or one member."""
-    if inner := _dicts_in(tool.get("functionDeclarations"), tool.get("function_declarations")):
+    if inner := dicts_in(tool.get("functionDeclarations"), tool.get("function_declarations")):
         return [one.get("name") for one in inner]
-    owners = _dicts_in([tool.get("function"), tool.get("custom"), tool])
+    owners = dicts_in([tool.get("function"), tool.get("custom"), tool])
     name = next((one["name"] for one in owners if one.get("name")), tool.get("type"))
     return [name] if name else [*tool]
 

@@ -120,7 +120,7 @@ class _Cancel:
         """A task can serve others for much longer than its run lasts, and its own timeouts cancel it, too."""
         if self._hold.dropped.is_set():
             return False
-        return self._hold.stopped.done() or (self._attempt is not None and self._attempt.is_given_up)
+        return self._hold.has_stopped or (self._attempt is not None and self._attempt.is_given_up)
 
 
 class _Guarded(Coroutine[Any, Any, Any]):

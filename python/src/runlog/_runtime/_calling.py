@@ -27,14 +27,13 @@ async def call(fn: Callable[[Step], Any], step: Step) -> Any:
 
 async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     """Does the work of an attempt in the caller's task. Each failure of the work is an Exception."""
-    if attempt.writer.has_stopped:
-        raise asyncio.CancelledError
+    attempt.writer.hold.check()
     before = cancels()
     try:
         with attempt.as_current(), attempt.writer.hold.probe.attempt(attempt.name, attempt.step.key):
             return await contained(work())
     except asyncio.CancelledError as error:
-        if before is None or before != cancels() or attempt.writer.has_stopped or attempt.is_cut_off:
+        if before is None or before != cancels() or attempt.writer.hold.has_stopped or attempt.is_cut_off:
             raise
         raise _nobody_has_cancelled() from error
 
@@ -50,7 +49,7 @@ async def detached(
     attempt.is_detached = True
     task = asyncio.create_task(attached(attempt, work))
     task.add_done_callback(lambda _: task.cancelled() or task.exception())  # nobody may ask for it
-    with progress.tracking(task, attempt):
+    with progress.running(attempt.name, attempt, task):
         cancel = await _wait(hold, attempt, task, timeout)
         if not task.done() and not attempt.is_cut_off:
             progress.cut_off(attempt)
@@ -58,7 +57,7 @@ async def detached(
                 attempt.timeout = timeout_error(attempt.name, timeout)
                 await let_code_run()  # its `finally` blocks can count tokens
                 raise attempt.timeout
-    if cancel or attempt.is_cut_off or hold.stopped.done():
+    if cancel or attempt.is_cut_off or hold.has_stopped:
         raise cancel or asyncio.CancelledError
     if task.cancelled():
         raise _nobody_has_cancelled()
@@ -72,14 +71,25 @@ async def in_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T])
     return await asyncio.wrap_future(context_of_caller().run(asyncio.run_coroutine_threadsafe, work, loop))
 
 
+async def awaited(result: Any) -> Any:
+    """Takes the result of a function that may be async."""
+    return await result if inspect.isawaitable(result) else result
+
+
+async def cancel_during(wait: Awaitable[object]) -> asyncio.CancelledError | None:
+    """Returns the cancel that ends a wait, for a caller that must finish something first."""
+    try:
+        await wait
+    except asyncio.CancelledError as cancel:
+        return cancel
+    return None
+
+
 async def uninterrupted(work: Coroutine[Any, Any, T]) -> T:
     """Finishes work even if the caller is cancelled again, as it is when asyncio.run and `serve` both end."""
     task, cancel = asyncio.create_task(work), None
     while not task.done():
-        try:
-            await asyncio.wait([task])
-        except asyncio.CancelledError as error:
-            cancel = error
+        cancel = await cancel_during(asyncio.wait([task])) or cancel
     if cancel:
         raise cancel
     return task.result()
@@ -93,13 +103,11 @@ async def _wait(
     timers = [] if timeout is None else [hold.later(timeout, time_is_over.cancel)]
     cancel = None
     while not (task.done() or time_is_over.done() or attempt.is_cut_off):
-        try:
-            await asyncio.wait([task, time_is_over], return_when=asyncio.FIRST_COMPLETED)
-        except asyncio.CancelledError as error:
+        if error := await cancel_during(asyncio.wait([task, time_is_over], return_when=asyncio.FIRST_COMPLETED)):
             if not cancel:
                 attempt.is_cancelled = True
                 timers.append(hold.later(hold.cleanup_time, time_is_over.cancel))
-                if not hold.stopped.done() and not attempt.is_cut_off:  # otherwise the task gets its own cancel
+                if not hold.has_stopped and not attempt.is_cut_off:  # otherwise the task gets its own cancel
                     task.cancel()
             cancel = error
     for timer in timers:

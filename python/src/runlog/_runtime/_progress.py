@@ -49,7 +49,7 @@ class Progress:
             return asyncio.CancelledError()
         if self._is_over:
             return RunlogError("run_ended", f"the agent of run {self._hold.run_id} has returned, so no step can begin")
-        return asyncio.CancelledError() if self._hold.stopped.done() else None
+        return asyncio.CancelledError() if self._hold.has_stopped else None
 
     async def refuse(self, error: BaseException) -> NoReturn:
         """Raises a refusal, so that `finally` blocks run. But a loop that catches all exceptions cannot spin."""
@@ -71,32 +71,23 @@ class Progress:
         return refusals
 
     @contextlib.contextmanager
-    def running(self, name: str, outer: Attempt | None) -> Iterator[None]:
+    def running(self, name: str, outer: Attempt | None, task: asyncio.Task[Any] | None = None) -> Iterator[None]:
         """Calls `begin_step` and `end` around a block."""
-        key = self.begin_step(name, outer)
+        key = self.begin_step(name, outer, task)
         try:
             yield
         finally:
             self.end(key)
 
-    def begin_step(self, name: str, outer: Attempt | None) -> object:
-        """Notes that the current task is in a step. It returns the argument for `end`."""
-        self._tasks[key := object()] = this_task(), outer, name
+    def begin_step(self, name: str, outer: Attempt | None, task: asyncio.Task[Any] | None = None) -> object:
+        """Notes that a task, by default the current one, is in a step. It returns the argument for `end`."""
+        self._tasks[key := object()] = task or this_task(), outer, name
         return key
 
     def end(self, key: object) -> None:
         """Notes that a task has left a step."""
         del self._tasks[key]
         self._step_ended.set()
-
-    @contextlib.contextmanager
-    def tracking(self, task: asyncio.Task[Any], attempt: Attempt) -> Iterator[None]:
-        """Notes the task that runs the function of an attempt."""
-        self._tasks[key := object()] = task, attempt, attempt.name
-        try:
-            yield
-        finally:
-            self.end(key)
 
     def cut_off(self, attempt: Attempt) -> None:
         """Cancels the function of an attempt and the steps inside it. They get no records, as if the host had died."""

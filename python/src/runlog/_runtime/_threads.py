@@ -150,7 +150,7 @@ class _Job(Future[Any]):
         self._hold, self._attempt, self._is_stopped = hold, attempt, False
 
     def cancel(self) -> bool:
-        self._is_stopped = self._hold.stopped.done()
+        self._is_stopped = self._hold.has_stopped
         return super().cancel()
 
     @property

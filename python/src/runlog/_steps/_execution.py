@@ -6,8 +6,9 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from contextvars import copy_context
-from typing import Any
+from typing import Any, TypeVar
 
+from .._cluster._history import read_branch
 from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes
 from .._errors import RunlogError
@@ -17,7 +18,7 @@ from .._holding._leases import Hold
 from .._holding._writer import FirstEvents, Writer
 from .._records._earlier import EarlierStep
 from .._records._failures import failed_result, timeout_error, timeout_members
-from .._records._journal import Journal, read_branch
+from .._records._journal import Journal
 from .._records._order import Verdict
 from .._records._told import told_record
 from .._runtime._mistakes import check_questions, check_replay
@@ -28,6 +29,8 @@ from ._scopes import Scopes, current_framework
 from ._wait import IN_AGENT, Surroundings
 from ._wait_requests import WaitRequests
 from ._waits import Waits
+
+T = TypeVar("T")
 
 
 class Execution:
@@ -46,9 +49,9 @@ class Execution:
         """The calls whose tools this host has begun."""
         self.expected_models: set[str] = set()
         """The models that the run has made histories for."""
-        self.integrations: dict[type, Any] = {}
+        self.integrations: dict[object, Any] = {}
         """What an integration keeps for the whole run."""
-        self.result_is_stored = hold.is_child
+        self.result_is_stored = bool(hold.caller_run_id)
         """Whether the log gets what the agent returns."""
         self.verdict = Verdict()
         self.scopes = Scopes(writer, journal, self.verdict)
@@ -64,6 +67,11 @@ class Execution:
         self._stand_ins: list[tuple[object, Callable[[], Any]]] = []
         self._message_numbers = itertools.count(1)
         self._has_named_host = False
+
+    def shared(self, make: Callable[["Execution"], T]) -> T:
+        """Returns the one object of a class that this run has."""
+        kept: T = self.integrations.get(make) or self.integrations.setdefault(make, make(self))
+        return kept
 
     def next_message_id(self) -> str:
         """Returns an id that no other host uses."""
@@ -95,7 +103,7 @@ class Execution:
         if call_id:
             self.begun_calls.add(call_id)
         concerns_other_runs = self.journal.has_answers or (call_id is not None and call_id not in self.calls)
-        if may_defer and not concerns_other_runs and self.hold.is_certain and not self.hold.stopped.done():
+        if may_defer and not concerns_other_runs and self.hold.is_certain and not self.hold.has_stopped:
             self.writer.defer(step_record(self.with_host(record)))
         else:
             await self.commit([], self.with_host(record))
@@ -166,7 +174,7 @@ class Execution:
         try:
             await self.writer.commit([*events, step_record(record)] if record else events, first)
         except asyncio.CancelledError:
-            if not self.hold.stopped.done():  # the append goes on
+            if not self.hold.has_stopped:  # the append goes on
                 self._note_calls(events)
             raise
         self._note_calls(events)

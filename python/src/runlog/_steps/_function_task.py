@@ -129,7 +129,7 @@ class _FunctionTask(Task):
             else:
                 value = await attached(attempt, work)
         except Exception:
-            if execution.hold.stopped.done():  # the function has made an error of its cancel
+            if execution.hold.has_stopped:  # the function has made an error of its cancel
                 raise asyncio.CancelledError from None
             if attempt.spoiled:
                 execution.verdict.check()

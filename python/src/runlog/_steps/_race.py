@@ -7,6 +7,7 @@ from typing import Any
 from .._events import step_record
 from .._records._order import Order
 from .._runtime._agent_tasks import cancel_again, this_task
+from .._runtime._calling import cancel_during
 from .._runtime._races import unwatch
 from ._execution import Execution
 from ._inboxes import Listener, Racer, racers_around
@@ -27,8 +28,8 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
         candidates = [racers[stored["value"]]]
         inboxes.dismiss({*own, *(racers[at] for at in stored["dismissed"])} - {*candidates})
 
-    cancel = await _cancel_during(asyncio.wait(candidates, return_when=asyncio.FIRST_COMPLETED))
-    if execution.hold.stopped.done():  # the host cancels the branches
+    cancel = await cancel_during(asyncio.wait(candidates, return_when=asyncio.FIRST_COMPLETED))
+    if execution.hold.has_stopped:  # the host cancels the branches
         raise cancel or asyncio.CancelledError
     first, late = [one for one in candidates if one.done()], [one for one in candidates if not one.done()]
     listeners = inboxes.dismiss(late)
@@ -68,10 +69,10 @@ async def _deliver(scopes: Scopes, listeners: list[Listener], late: list[Racer])
     order.deciding += 1
     for listener in listeners:
         while not listener.ended.is_set():
-            cancel = await _cancel_during(listener.ended.wait()) or cancel
+            cancel = await cancel_during(listener.ended.wait()) or cancel
     for _ in range(_TURNS):
         if any(racer in inboxes.with_messages and not racer.done() for racer in late):
-            cancel = await _cancel_during(asyncio.sleep(0)) or cancel
+            cancel = await cancel_during(asyncio.sleep(0)) or cancel
     order.deciding -= 1
     return cancel
 
@@ -83,14 +84,6 @@ def _name_for_winner(scopes: Scopes) -> str:
     order.forget(name := scopes.next_name("%race"))
     scopes.leave_to_framework(name)
     return name
-
-
-async def _cancel_during(wait: Awaitable[object]) -> asyncio.CancelledError | None:
-    try:
-        await wait
-    except asyncio.CancelledError as cancel:
-        return cancel
-    return None
 
 
 def _has_returned(racer: Racer) -> bool:

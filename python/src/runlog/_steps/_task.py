@@ -88,7 +88,7 @@ class Task(ABC):
                 execution.fail(error)
             raise
         except asyncio.CancelledError as error:
-            if not (isinstance(error, Abandoned) or execution.hold.stopped.done() or self._is_cut_off()):
+            if not (isinstance(error, Abandoned) or execution.hold.has_stopped or self._is_cut_off()):
                 self._note_cancel()
             raise
 

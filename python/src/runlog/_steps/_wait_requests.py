@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from .._cluster._levels import Levels
-from .._cluster._nodes import Nodes, logger, milliseconds, run_path
+from .._cluster._nodes import Nodes, milliseconds, run_path
 from .._cluster._rejections import CallInDoubt, LookUp, look_up_calls
 from .._errors import RunlogError
 from .._events import Json, to_bytes
@@ -14,7 +14,6 @@ from .._holding._leases import Hold
 
 _MAX_CALLS, _MAX_BYTES = 1000, 500_000  # of one request
 _MAX_AHEAD = 399 * 86_400_000  # the cluster takes 400 days. For a later time, the run is released again
-_OLD_CLUSTER = ("not_found", "upgrade_pending")
 _WRONG_CALL = ("bad_request", "invalid_event", "too_large")
 
 
@@ -23,6 +22,7 @@ class WaitRequests:
 
     def __init__(self, nodes: Nodes, levels: Levels, hold: Hold) -> None:
         self._nodes, self._levels, self._hold = nodes, levels, hold
+        self._headers = {"Run-Epoch": hold.epoch}
 
     @property
     def node(self) -> str:
@@ -31,7 +31,7 @@ class WaitRequests:
 
     async def require(self, level: int, what: str) -> None:
         """Raises RunlogError with the code `upgrade_pending` if a node would ignore a new member of a call."""
-        while not self._hold.stopped.done():
+        while not self._hold.has_stopped:
             try:
                 return await self._levels.require(level, what)
             except RunlogError as error:
@@ -65,7 +65,7 @@ class WaitRequests:
         if "until" in what:
             clock = self._hold.clock
             what = what | {"until": round(min(what["until"], clock.now() + _MAX_AHEAD)) + clock.skew}
-        await self._nodes.send("POST", run_path(self._hold.run_id, "/wait"), what, headers=self._headers())
+        await self._nodes.send("POST", run_path(self._hold.run_id, "/wait"), what, headers=self._headers)
 
     async def give_up_place(self) -> None:
         """Lets another run with the same limit begin."""
@@ -104,28 +104,20 @@ class WaitRequests:
         raises: Sequence[str] = (),
         look_up: LookUp | None = None,
     ) -> Json:
-        path, warned = run_path(self._hold.run_id, rest), False
-        while not self._hold.stopped.done():
-            url = self._nodes.current
-            try:
-                return await self._nodes.send(
-                    method, path, body, headers=self._headers(), patience=math.inf, wait=wait, look_up=look_up
-                )
-            except RunlogError as error:
-                if error.code in raises and not isinstance(error, CallInDoubt):
-                    raise
-                if error.code not in _OLD_CLUSTER:
-                    self._hold.stop(error)
-                    break
-                if not warned:
-                    logger.warning("run %s waits until the nodes have a newer version: %s", self._hold.run_id, error)
-                warned = True
-            self._nodes.leave(url)
-            await asyncio.sleep(0.5)
-        raise asyncio.CancelledError
+        nodes, run_id = self._nodes, self._hold.run_id
 
-    def _headers(self) -> dict[str, int]:
-        return {"Run-Epoch": self._hold.epoch}
+        async def send() -> Json:
+            self._hold.check()
+            path, headers = run_path(run_id, rest), self._headers
+            return await nodes.send(method, path, body, headers=headers, patience=math.inf, wait=wait, look_up=look_up)
+
+        try:
+            return await nodes.when_upgraded(send, f"run {run_id} waits until the nodes have a newer version")
+        except RunlogError as error:
+            if error.code in raises and not isinstance(error, CallInDoubt):
+                raise
+            self._hold.stop(error)
+        raise asyncio.CancelledError
 
 
 def _groups(calls: Sequence[Json]) -> Iterator[list[Json]]:

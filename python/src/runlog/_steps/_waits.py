@@ -34,6 +34,7 @@ class Waits:
         self._requests, self._hold, self._gate = requests, hold, gate
         self._changed = asyncio.Event()
         self._open = OpenWaits()
+        self._waits = self._open.distinct
         self._watching = Watching(requests, hold.clock, self._open, self._changed.set)
         self._stay = hold.stay if replayed_steps > _FEW_STEPS else 0.0
         self._steps: set[str] = set()  # all steps between their call and their result
@@ -87,8 +88,7 @@ class Waits:
 
     async def wait(self, wait: Wait) -> None:
         """Returns when a wait is over. If the host releases the run meanwhile, the caller is cancelled."""
-        if self._hold.stopped.done():
-            raise asyncio.CancelledError
+        self._hold.check()
         self._open.add(wait)
         self._working.discard(wait.name)
         self._changed.set()
@@ -134,7 +134,7 @@ class Waits:
 
     async def _look_until_stop(self) -> None:
         try:
-            while not self._hold.stopped.done():
+            while not self._hold.has_stopped:
                 await let_code_run()
                 self._changed.clear()
                 timer = self._hold.later(await self._look(), self._changed.set)
@@ -177,9 +177,6 @@ class Waits:
             pause = min(pause, _DEAF_PAUSE)
         await (self._uncount() if only_waits and has_children else self._count())
         return min(pause, reaction if reaction > 0 else math.inf, _LONGEST_PAUSE)
-
-    def _waits(self) -> list[Wait]:
-        return self._open.distinct()
 
     def _due(self, moment: float) -> list[Wait]:
         return [wait for wait in self._waits() if wait.is_due(moment)]
@@ -246,7 +243,7 @@ class Waits:
             can_repeat = all(attempt.repeat for wait in waits for attempt in wait.around.attempts)
             if not is_inside or (is_long and can_repeat):  # other steps get the time to finish
                 hold.release("the client drains")
-        return hold.stopped.done()
+        return hold.has_stopped
 
     async def _uncount(self) -> None:
         """Lets the children have the slot and the place of the run."""

@@ -117,9 +117,8 @@ def _unwrapped(annotation: Any, arguments: Arguments) -> Any:
         return type(None)
     if isinstance(annotation, typing.TypeVar):
         return arguments.get(annotation, Any)
-    if getattr(get_origin(annotation), "_name", None) in ("Required", "NotRequired", "ReadOnly", "Final"):
-        return _unwrapped(get_args(annotation)[0], arguments)
-    if get_origin(annotation) is typing.Annotated:
+    origin = get_origin(annotation)
+    if origin is typing.Annotated or getattr(origin, "_name", None) in ("Required", "NotRequired", "ReadOnly", "Final"):
         return _unwrapped(get_args(annotation)[0], arguments)
     if type(annotation).__name__ == "TypeAliasType":
         return _unwrapped(annotation.__value__, arguments)

@@ -1,6 +1,5 @@
 """The tool calls that runs have begun after an answer, before they failed."""
 
-import dataclasses
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -39,10 +38,6 @@ class BegunCall:
     """Whether a graph has run inside the call."""
     context: list[Stored] = field(default_factory=list)
     """How its attempts have changed the context."""
-
-    def as_json(self) -> Json:
-        """Returns the members."""
-        return dataclasses.asdict(self)
 
     def as_step(self, call_id: str) -> EarlierStep:
         """Returns the step that a new attempt continues. A failure to which no code has reacted does not count."""

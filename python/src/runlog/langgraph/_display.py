@@ -21,7 +21,7 @@ from ._corrections import Correction, withdrawal_events
 from ._input import is_call, writer_of
 from ._known import Changes, Known, Lists
 from ._private import ERROR, INTERRUPT
-from ._shown import Shown, content_of, name_calls, shown_of
+from ._shown import Shown, name_calls, shown_of, text_of
 
 ASIDE = "langgraph.aside"
 """The mark of a model's text that its node has not put into the state. It stays only in a run without an answer."""
@@ -209,7 +209,7 @@ class Display(BaseCallbackHandler):
         starts_again = any(event["type"] == "TOOL_CALL_START" and event["toolCallId"] == call_id for event in before)
         if not call_id or message.id in self.hidden or (self._execution.calls.get(call_id) and not starts_again):
             return []
-        content = content_of(message)
+        content = text_of(message.content)
         mark = "interrupted" if content in (INTERRUPTED, CANCELLED, TIMED_OUT) else "failed"
         return [result_event(call_id, content, {mark: True} if message.status == "error" else None)]
 

@@ -11,7 +11,7 @@ from ._effects import overwrite, result_of
 from ._input import has_result
 from ._messages import member_of, messages_in, results_in
 from ._saver import Saver
-from ._shown import content_of
+from ._shown import text_of
 
 
 class EarlierCalls:
@@ -70,6 +70,6 @@ class EarlierCalls:
         step = self._execution.journal.earlier.tool(call_id)
         for message in results_in(result):
             # If the model has used the id again, a second event would replace the result of that other call.
-            if not (step and step.result) and has_result(conversation, message.tool_call_id, content_of(message)):
+            if not (step and step.result) and has_result(conversation, message.tool_call_id, text_of(message.content)):
                 self._display.hidden.add(message.id)
         return result

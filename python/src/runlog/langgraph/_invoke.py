@@ -133,7 +133,7 @@ def _coerced(context: Any, schema: Any) -> Any:
 
 
 async def _store_of(run: Run[Any]) -> Store:
-    store: Store = run._execution.integrations.setdefault(Store, Store(run._execution))
+    store = run._execution.shared(Store)
     await store.load()
     return store
 
@@ -154,6 +154,8 @@ class _Invocation:
         timeout: float | None,
     ) -> None:
         self._run, self._store, self._name, self._needs, self._timeout = run, store, name, needs, timeout
+        self._execution, hold = store.execution, store.execution.hold
+        self._run_id, self._thread_id = hold.run_id, hold.thread_id
         self._display = Display(store.execution, is_chat="messages" in graph.channels)
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         self._saver = Saver(store, self._display, serde)
@@ -164,17 +166,17 @@ class _Invocation:
         self._saver.has_cache = has_cache
         self._usage = usage
         self._graph = graph.copy({"checkpointer": self._saver})
-        self._config = merge_configs(config, {"configurable": {"thread_id": run._execution.hold.thread_id}})
+        self._config = merge_configs(config, {"configurable": {"thread_id": hold.thread_id}})
 
     async def run(self, input: Any, context: Any, model: str | None) -> dict[str, Any]:
-        self._saver.rejected = Rejected(await read_rejected(self._store.execution, self._run.messages, model))
+        self._saver.rejected = Rejected(await read_rejected(self._execution, self._run.messages, model))
         try:
             return await self._run_graph(input, context)
         finally:
             self._usage.store_rest()
 
     async def _run_graph(self, wanted: Any, context: Any) -> dict[str, Any]:
-        name, run_id = self._name, self._run._execution.hold.run_id
+        name, run_id = self._name, self._run_id
         begun = self._store.state.invocations[run_id]
         names = [*begun]
         reopening = await Reopening.read(self._saver) if names[:1] in ([], [name]) and self._store.answers() else None
@@ -220,21 +222,16 @@ class _Invocation:
         for id, answer in self._store.answers().items():
             # The interrupts of a node have the same id. If the node has used this answer and has raised the next
             # interrupt, but no person has seen that one, the answer must not count for it.
-            asker = await find_run(self._store.execution.nodes, self._store.state.asked_in[id])
+            asker = await find_run(self._execution.nodes, self._store.state.asked_in[id])
             if asker and asker["status"] == "waiting":
                 answers[id] = answer
         if None in answers.values():
-            asked = (
-                await self._graph.aget_state({"configurable": {"thread_id": self._run._execution.hold.thread_id}})
-            ).interrupts
+            asked = (await self._graph.aget_state({"configurable": {"thread_id": self._thread_id}})).interrupts
             answers |= {one.id: refusal_for(one.value) for one in asked if answers.get(one.id, True) is None}
         return answers
 
     def _unseen(self) -> list[Json]:
-        state = self._store.state
-        return unseen(
-            self._run.messages, state.given_messages, {*self._store.run_ids, self._run._execution.hold.run_id}
-        )
+        return unseen(self._run.messages, self._store.state.given_messages, {*self._store.run_ids, self._run_id})
 
     async def _first_input(self, input: Any) -> tuple[Any, list[str]]:
         """Returns the input that starts the graph, and the ids of the conversation's messages that it has got then."""
@@ -272,7 +269,7 @@ class _Invocation:
             if answers and is_answer(message, answers[-1]):
                 break
             if run_id := writer_of(message, self._store.run_ids):
-                run = await find_run(self._store.execution.nodes, run_id)
+                run = await find_run(self._execution.nodes, run_id)
                 if not run or run["status"] not in ("cancelled", "lost"):
                     break
                 found.append(message)
@@ -283,7 +280,7 @@ class _Invocation:
 
         Readers have seen these calls. A subgraph with `checkpointer=True` also gives them to its model again.
         """
-        state, thread_id = self._store.state, self._run._execution.hold.thread_id
+        state, thread_id = self._store.state, self._thread_id
         last_run = [run_id for run_id in self._store.run_ids if run_id not in self._store.own_runs][-1:]
         for namespace, checkpoint_id in [*state.paused(thread_id)]:
             saved = state.checkpoints[thread_id, namespace][checkpoint_id]
@@ -302,7 +299,7 @@ class _Invocation:
 
     async def _shown(self, owed: list[ToolMessage]) -> list[ToolMessage]:
         """Shows the results that readers lack. A call that was cut off keeps no result from an earlier answer."""
-        execution, events = self._store.execution, []
+        execution, events = self._execution, []
         begun = (await Reopening.read(self._saver)).calls().open if owed else {}
         for result in owed:
             call = begun.get(call_id := logged_id(result.tool_call_id))
@@ -331,7 +328,7 @@ class _Invocation:
                         self._ask(interrupt, calls.asking.get(interrupt.id))
                         is_paused = True
         except asyncio.CancelledError:
-            if not self._store.execution.progress.refusal(self._store.execution.scopes.attempt()):
+            if not self._execution.progress.refusal(self._execution.scopes.attempt()):
                 await uninterrupted(calls.time_out())  # the agent has a timeout around `invoke`
             raise
         except Exception as error:
@@ -347,14 +344,12 @@ class _Invocation:
     def _ask(self, interrupt: Interrupt, call_id: str | None) -> None:
         asked = {"id": interrupt.id, "reason": "input_required", "message": question_text(interrupt.value)}
         asked |= {"toolCallId": call_id} if call_id else {}
-        self._store.execution.note({"interrupt": with_metadata(asked, self._needs)})
+        self._execution.note({"interrupt": with_metadata(asked, self._needs)})
 
     def _newest(self) -> str | None:
-        return self._store.state.newest_checkpoint(self._run._execution.hold.thread_id)
+        return self._store.state.newest_checkpoint(self._thread_id)
 
     async def _values(self, checkpoint_id: str | None) -> dict[str, Any]:
-        place = {"thread_id": self._run._execution.hold.thread_id} | (
-            {"checkpoint_id": checkpoint_id} if checkpoint_id else {}
-        )
+        place = {"thread_id": self._thread_id} | ({"checkpoint_id": checkpoint_id} if checkpoint_id else {})
         values: dict[str, Any] = (await self._graph.aget_state({"configurable": place})).values
         return values

@@ -5,6 +5,7 @@ from typing import Any
 from langchain_core.messages import BaseMessage
 from langgraph.checkpoint.base import Checkpoint
 
+from .._conversation import new_messages
 from .._events import Json
 from .._run import Run
 from .._step import current_step
@@ -49,8 +50,7 @@ class LateMessages:
         await self._store.flush()  # readers get the results of tools first
         inputs = await take_inbox(self._store.execution, f"%steer:{parent_id}")
         old = self._store.state.given_messages | {message["id"] for message in self._run.messages}
-        sent = (message for input in inputs for message in input.get("messages") or ())  # a page can send all again
-        return [*{one["id"]: one for one in sent if one.get("role") == "user" and one["id"] not in old}.values()]
+        return [*new_messages(inputs, old).values()]
 
 
 def _is_models_turn(messages: Any) -> bool:

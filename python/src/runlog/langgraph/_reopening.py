@@ -5,6 +5,7 @@ What tools have done since then cannot be taken back. The state keeps it as `eff
 """
 
 from collections.abc import Iterator
+from dataclasses import asdict
 from typing import Any
 
 from langchain_core.messages import BaseMessage, ToolMessage
@@ -79,7 +80,7 @@ class Reopening:
         is_new = not store.state.invocations.get(self._execution.hold.run_id)
         unrecorded = dict(self._unrecorded()) if is_new else {}
         if self._is_changed():
-            effects = unrecorded | {call_id: begun.as_json() for call_id, begun in self.calls().asked.items()}
+            effects = unrecorded | {call_id: asdict(begun) for call_id, begun in self.calls().asked.items()}
             asker = store.history[self._start - 1].run_id
             await store.commit([["take_back", asker], ["effects", effects], *self._untold()])
             return Reopening(self._saver, {})
@@ -98,7 +99,7 @@ class Reopening:
         """Yields the effects of runs that are not part of the state. Older versions have left such runs."""
         for step in self._execution.journal.earlier.tools:
             if step.run_id not in self._store.run_ids and (outcome := step.outcome):
-                call_id, effect = step.original_id or step.call_id or "", BegunCall(step.run_id, step.name).as_json()
+                call_id, effect = step.original_id or step.call_id or "", asdict(BegunCall(step.run_id, step.name))
                 if "content" in outcome:
                     effect["result"] = self._saver.dump(ToolMessage(outcome["content"], tool_call_id=call_id))
                 yield call_id, effect | {"error": outcome.get("error")}

@@ -1,5 +1,6 @@
 """The checkpointer."""
 
+import functools
 import itertools
 from collections.abc import AsyncIterator, Iterator, Sequence
 from typing import Any
@@ -29,6 +30,13 @@ from ._rejected import Rejected
 from ._store import Store
 from ._threads import wait_for
 from ._untracked import Limits, without_shell
+
+
+def _blocking(method: Any) -> Any:
+    def call(saver: "Saver", *arguments: Any, **options: Any) -> Any:
+        return wait_for(saver.store.execution.hold.loop, lambda: method(saver, *arguments, **options))
+
+    return functools.wraps(method)(call)  # LangGraph reads the signature
 
 
 class Saver(BaseCheckpointSaver[int]):
@@ -158,24 +166,8 @@ class Saver(BaseCheckpointSaver[int]):
         """Makes the branch forget its checkpoints. The records stay in the log until their runs are deleted."""
         await self.store.commit([["delete_thread", str(thread_id)]])
 
-    # A synchronous node that invokes a subgraph uses the following methods, from its thread.
-
-    def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        return wait_for(self.store.execution.hold.loop, lambda: self.aget_tuple(config))
-
-    def put(
-        self,
-        config: RunnableConfig,
-        checkpoint: Checkpoint,
-        metadata: CheckpointMetadata,
-        new_versions: ChannelVersions,
-    ) -> RunnableConfig:
-        return wait_for(self.store.execution.hold.loop, lambda: self.aput(config, checkpoint, metadata, new_versions))
-
-    def put_writes(
-        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
-    ) -> None:
-        wait_for(self.store.execution.hold.loop, lambda: self.aput_writes(config, writes, task_id, task_path))
+    # A synchronous node that invokes a subgraph uses these, from its thread.
+    get_tuple, put, put_writes = _blocking(aget_tuple), _blocking(aput), _blocking(aput_writes)
 
     def _with_edits(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str) -> Sequence[tuple[str, Any]]:
         """A guardrail can change a message in place and return nothing. LangGraph's result has that edit."""

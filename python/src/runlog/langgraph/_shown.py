@@ -45,16 +45,11 @@ def shown_of(message: BaseMessage) -> Shown:
     """Returns what readers see of a message."""
     if isinstance(message, AIMessage):
         made: list[Any] = [*message.tool_calls, *message.invalid_tool_calls]
-        calls = (Call(call["id"], call["name"], _text(call["args"] or {})) for call in made)
+        calls = (Call(call["id"], call["name"], text_of(call["args"] or {})) for call in made)
         return Shown("assistant", str(message.text), tuple(call for call in calls if call.graph_id and call.name))
     if isinstance(message, ToolMessage):
-        return Shown("tool", content_of(message), call_id=logged_id(message.tool_call_id))
-    return Shown("user" if message.type == "human" else message.type, content_of(message))
-
-
-def content_of(message: BaseMessage) -> str:
-    """Returns the content of a message as text."""
-    return _text(message.content)
+        return Shown("tool", text_of(message.content), call_id=logged_id(message.tool_call_id))
+    return Shown("user" if message.type == "human" else message.type, text_of(message.content))
 
 
 def name_calls(message: BaseMessage) -> None:
@@ -84,7 +79,8 @@ def result_for_caller(state: Any) -> Any:
     return _as_json(state)
 
 
-def _text(value: Any) -> str:
+def text_of(value: Any) -> str:
+    """Returns a content or arguments as text."""
     if isinstance(value, str):
         return value
     try:

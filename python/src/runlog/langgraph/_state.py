@@ -81,9 +81,8 @@ class GraphState:
                 if any(channel == INTERRUPT for _, channel, _ in writes):
                     self.paused_in[thread, namespace] = run_id
                     answers = next((value for _, channel, value in writes if channel == RESUME), None)
-                    self.node_answers[checkpoint_id, task_id] = answers or self.node_answers.get(
-                        (checkpoint_id, task_id)
-                    )
+                    node = checkpoint_id, task_id
+                    self.node_answers[node] = answers or self.node_answers.get(node)
             case ["delete_thread", thread]:
                 for key in [key for key in self.checkpoints if key[0] == thread]:
                     del self.checkpoints[key]

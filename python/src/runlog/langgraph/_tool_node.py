@@ -19,10 +19,11 @@ from langgraph.pregel import Pregel
 
 from .._options import with_checked_options
 from .._runtime._agent_tasks import current_run
+from .._runtime._threads import in_thread
 from .._warnings import warn_once
 from ._private import checkpointer_of, set_blocking_wrapper, wrappers_of
 from ._saver import Saver
-from ._threads import require_thread, wait_around
+from ._threads import require_thread, wait_for
 from ._tools import Execute, Result, calls_of
 
 _SEARCH_DEPTH = 100  # create_agent adds a few closures for each middleware
@@ -99,12 +100,16 @@ def _connect(node: Any) -> None:
     # create_agent has each middleware in both wrappers. A user's synchronous wrapper is in no other place.
     is_repeated = str(getattr(wrap_blocking, "__module__", "")).startswith("langchain.agents.")
 
-    def wrap(request: ToolCallRequest, execute: Callable[[ToolCallRequest], Result]) -> Result:
+    def wrap(request: ToolCallRequest, execute: Callable[[ToolCallRequest], Result]) -> Any:
         wrapped = (lambda passed: wrap_blocking(passed, execute)) if wrap_blocking else execute
         if (calls := calls_of(request.runtime.config)) is None:
             return wrapped(request)
-        result: Result = wait_around(calls.loop, wrap_async, request, execute if is_repeated else wrapped)
-        return result
+        blocking = execute if is_repeated else wrapped
+
+        async def in_loop() -> Any:  # the tool gets a new thread, so this one goes on if the wrapper gives the tool up
+            return await wrap_async(request, lambda passed: in_thread(lambda: blocking(passed)))
+
+        return wait_for(calls.loop, in_loop)
 
     # LangGraph searches the closure of a node's function for subgraphs. It would find this node again and again.
     node.func = functools.partial(_run_blocking, node.func)
@@ -154,15 +159,13 @@ def _used_by(value: object) -> Iterator[object]:
         yield from (type(value).__call__, *getattr(value, "__dict__", {}).values())
 
 
-def _extend_constructor() -> None:
-    construct = ToolNode.__init__
-
-    @functools.wraps(construct)
-    def construct_and_connect(node: ToolNode, *arguments: Any, **options: Any) -> None:
-        construct(node, *arguments, **options)
-        _connect(node)
-
-    ToolNode.__init__ = construct_and_connect  # type: ignore[method-assign, assignment]
+_construct = ToolNode.__init__
 
 
-_extend_constructor()
+@functools.wraps(_construct)
+def _construct_and_connect(node: ToolNode, *arguments: Any, **options: Any) -> None:
+    _construct(node, *arguments, **options)
+    _connect(node)
+
+
+ToolNode.__init__ = _construct_and_connect  # type: ignore[method-assign, assignment]

@@ -13,7 +13,8 @@ from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import ToolMessage
@@ -33,6 +34,7 @@ from .._records._failures import (
     timeout_members,
     unstored_members,
 )
+from .._runtime._agent_tasks import this_task
 from .._runtime._calling import detached
 from .._runtime._mistakes import check_pause
 from .._step import Attempt
@@ -52,13 +54,23 @@ Result = ToolMessage | Command[Any]
 Execute = Callable[[ToolCallRequest], Awaitable[Result]]
 
 
-class _Unfinished(NamedTuple):
-    """A call whose tool runs, or was cancelled."""
+@dataclass
+class _Call:
+    """One call of a tool."""
 
-    attempt: Attempt
-    call_id: str
+    request: ToolCallRequest
+    execute: Execute
     repeat: bool
-    task: asyncio.Task[Any] | None
+    namespace: str
+    id: str
+    """Its id in the log. Only the messages of the graph have that of the provider."""
+    key: str
+    """What it is known by in all runs."""
+    task: asyncio.Task[Any]
+
+    def error(self, content: str) -> ToolMessage:
+        asked = self.request.tool_call
+        return ToolMessage(content, tool_call_id=asked["id"] or "", name=asked["name"], status="error")
 
 
 class ToolCalls(BaseCallbackHandler):
@@ -95,7 +107,7 @@ class ToolCalls(BaseCallbackHandler):
         self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
         self._uses: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self._failures: dict[str, tuple[str, Json]] = {}
-        self._unfinished: dict[str, _Unfinished] = {}
+        self._unfinished: dict[str, tuple[_Call, Attempt]] = {}  # their tools run, or were cancelled
         self._nodes: dict[uuid.UUID, str] = {}
 
     @contextmanager
@@ -131,7 +143,8 @@ class ToolCalls(BaseCallbackHandler):
 
     async def perform(self, request: ToolCallRequest, execute: Execute, *, repeat: bool) -> Result:
         """Returns the stored result of a call, or performs the call."""
-        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], _id_of(request)
+        namespace = request.runtime.config["configurable"]["checkpoint_ns"]
+        call_id = logged_id(request.tool_call["id"] or "")
         with self.fatal():
             if not repeat and not _unrepeatable.get() and not self._has_checkpoints(request.runtime.config):
                 raise ValueError(
@@ -141,16 +154,16 @@ class ToolCalls(BaseCallbackHandler):
         progress, outer = self._execution.progress, self._execution.scopes.attempt()
         if refusal := progress.refusal(outer):
             await progress.refuse(refusal)
-        call = self._identify(request, namespace)
+        call = _Call(request, execute, repeat, namespace, call_id, self._identify(request, namespace), this_task())
         try:
             with progress.running(self._step_name(call_id), outer), self.as_current():
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
-                    result = await self._result(request, execute, namespace, call, repeat)
+                    result = await self._result(call)
         except GraphInterrupt as own:
             await self._wait(namespace)
             raise self.questions(namespace) or own from None
         except Exception:
-            self._uses[namespace][call.rpartition(" ")[0]] -= 1  # middleware that tries again makes the same call
+            self._uses[namespace][call.key.rpartition(" ")[0]] -= 1  # middleware that tries again makes the same call
             raise
         self._display.note(namespace.rpartition("|")[0], {"messages": results_in(result)})
         return result
@@ -170,13 +183,13 @@ class ToolCalls(BaseCallbackHandler):
     async def time_out(self) -> None:
         """Like `finish`, after a timeout has ended the graph. The calls that it has left without a result time out."""
         self._fatal = self._fatal or TimeoutError("the graph has timed out")  # a node in a thread can go on
-        for one in self._unfinished.values():
-            if one.task and not one.attempt.is_given_up and not one.attempt.returned:
-                one.task.cancel()
+        for call, attempt in self._unfinished.values():
+            if not attempt.is_given_up and not attempt.returned:
+                call.task.cancel()
         await self.finish()
         while self._unfinished:
-            _, one = self._unfinished.popitem()
-            await self._execution.store_timeout(one.attempt, one.call_id, repeat=one.repeat)
+            _, (call, attempt) = self._unfinished.popitem()
+            await self._execution.store_timeout(attempt, call.id, repeat=call.repeat)
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         if namespace := node_namespace(details):
@@ -211,10 +224,10 @@ class ToolCalls(BaseCallbackHandler):
         return isinstance(checkpointer_of(config), Saver) and (is_task or graph in self._saver.opened)
 
     def _identify(self, request: ToolCallRequest, namespace: str) -> str:
-        """Returns what a call is known by in all runs. A node can use an id twice, or for other arguments next time."""
+        """Returns the key of a call. A node can use an id twice, or for other arguments next time."""
         asked = request.tool_call
         content = json.dumps([asked["name"], asked["args"]], default=lambda value: type(value).__name__)
-        call = f"{namespace} {asked['id'] and _id_of(request)} {zlib.crc32(content.encode()):x}"
+        call = f"{namespace} {asked['id'] and logged_id(asked['id'])} {zlib.crc32(content.encode()):x}"
         self._uses[namespace][call] += 1
         return f"{call} {self._uses[namespace][call]}"
 
@@ -223,44 +236,42 @@ class ToolCalls(BaseCallbackHandler):
             async with lock:
                 pass
 
-    async def _result(
-        self, request: ToolCallRequest, execute: Execute, namespace: str, call: str, repeat: bool
-    ) -> Result:
-        call_id, state = _id_of(request), self._store.state
-        if call in state.tool_results:
-            stored: Result = self._saver.load(state.tool_results[call])
+    async def _result(self, call: _Call) -> Result:
+        state = self._store.state
+        if call.key in state.tool_results:
+            stored: Result = self._saver.load(state.tool_results[call.key])
             return stored
-        if (outcome := self._earlier.outcome(request.tool_call["id"] or "", call, repeat=repeat)) is not None:
+        if (
+            outcome := self._earlier.outcome(call.request.tool_call["id"] or "", call.key, repeat=call.repeat)
+        ) is not None:
             result: Result = outcome
-            await self._store_result(call, result, self._result_events(call_id, result), None)
+            await self._store_result(call, result, self._result_events(call, result), None)
             return result
-        name = self._step_name(call_id)
-        raised_here = self._failures.pop(call, None)
-        self._unfinished.pop(call, None)
-        if not repeat and call in state.tools_in_progress and not raised_here:
-            result = _error_for(request, INTERRUPTED)
-            self._earlier.forget(call_id)
+        name = self._step_name(call.id)
+        raised_here = self._failures.pop(call.key, None)
+        self._unfinished.pop(call.key, None)
+        if not call.repeat and call.key in state.tools_in_progress and not raised_here:
+            result = call.error(INTERRUPTED)
+            self._earlier.forget(call.id)
             record = {"step": name, "interrupted": True}
-            await self._store_result(call, result, self._result_events(call_id, result), record)
+            await self._store_result(call, result, self._result_events(call, result), record)
             return result
 
-        await self._execution.admit(lambda: self._draining.cut_off(namespace))
-        self._draining.let_finish(namespace)
-        self._earlier.continue_as(name, call_id)
+        await self._execution.admit(lambda: self._draining.cut_off(call.namespace))
+        self._draining.let_finish(call.namespace)
+        self._earlier.continue_as(name, call.id)
         attempt = self._execution.new_attempt(name)
-        with self._execution.gate.running(attempt), self._execution.hold.probe.step(name, repeat=repeat, ordered=False):
-            await self._begin(name, call_id, call, repeat)
-            return await self._attempt(attempt, request, execute, call, repeat)
+        gate, probe = self._execution.gate, self._execution.hold.probe
+        with gate.running(attempt), probe.step(name, repeat=call.repeat, ordered=False):
+            await self._begin(name, call)
+            return await self._attempt(attempt, call)
 
-    async def _attempt(
-        self, attempt: Attempt, request: ToolCallRequest, execute: Execute, call: str, repeat: bool
-    ) -> Result:
-        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], _id_of(request)
+    async def _attempt(self, attempt: Attempt, call: _Call) -> Result:
         changes: list[Operation] = []
-        unrepeatable_before = _unrepeatable.set(_unrepeatable.get() or not repeat)
+        unrepeatable_before = _unrepeatable.set(_unrepeatable.get() or not call.repeat)
         try:
-            with self._contexts.tool(request.tool_call["name"], call_id, namespace) as changes:
-                result = await self._execute(attempt, request, execute, call, repeat)
+            with self._contexts.tool(call.request.tool_call["name"], call.id, call.namespace) as changes:
+                result = await self._execute(attempt, call)
         except Exception:
             if changes:
                 await self._store.commit(changes)
@@ -268,96 +279,83 @@ class ToolCalls(BaseCallbackHandler):
         finally:
             _unrepeatable.reset(unrepeatable_before)
         try:
-            await self._store_outcome(attempt, call_id, call, result, changes, repeat=repeat)
+            await self._store_outcome(attempt, call, result, changes)
         except Exception as error:  # a retry of the node or of the run would repeat the effect
             record = {"step": attempt.name, **unstored_members(error), **attempt.measures()}
             content = f"The tool has run, but its result could not be stored: {record['error']}"
-            result = _error_for(request, content)
-            events = [*attempt.failure_events(), *self._result_events(call_id, result)]
+            result = call.error(content)
+            events = [*attempt.failure_events(), *self._result_events(call, result)]
             await self._store_result(call, result, events, record, changes)
         return result
 
-    async def _store_outcome(
-        self, attempt: Attempt, call_id: str, call: str, result: Result, changes: list[Operation], *, repeat: bool
-    ) -> None:
-        shown = self._result_events(call_id, result)
+    async def _store_outcome(self, attempt: Attempt, call: _Call, result: Result, changes: list[Operation]) -> None:
+        shown = self._result_events(call, result)
         outcome: Json = {"result": "text"} if shown else {"value": None}
-        if self._earlier.is_refused(call, repeat=repeat):  # the node takes a success for final
+        if self._earlier.is_refused(call.key, repeat=call.repeat):  # the node takes a success for final
             outcome = {"error": "a person has refused the call"}
         if attempt.timeout:
-            outcome = timeout_members(attempt.timeout, repeat=repeat)
+            outcome = timeout_members(attempt.timeout, repeat=call.repeat)
         ends = attempt.failure_events() if attempt.timeout else attempt.success_events()
         record = {"step": attempt.name, **outcome, **attempt.measures()}
         await self._store_result(call, result, [*ends, *shown], record, changes)
 
-    async def _begin(self, name: str, call_id: str, call: str, repeat: bool) -> None:
-        self._execution.begun_calls.add(call_id)
-        if self._store.answers() and (corrections := self._display.of_earlier_call(call_id)):
+    async def _begin(self, name: str, call: _Call) -> None:
+        self._execution.begun_calls.add(call.id)
+        if self._store.answers() and (corrections := self._display.of_earlier_call(call.id)):
             await self._store.commit([], corrections=corrections)
         record, hold = {"begin": name}, self._execution.hold
         if self._store.answers():  # a run with another answer needs the call and its key
-            record |= {"call": call} | ({"firstRunId": hold.first_run_id} if hold.is_retry else {})
-        operations = [] if repeat else [["tool_begin", call]]
-        operations += [["settle", call_id]] if call_id in self._store.state.effects else []
+            record |= {"call": call.key} | ({"firstRunId": hold.first_run_id} if hold.is_retry else {})
+        operations = [] if call.repeat else [["tool_begin", call.key]]
+        operations += [["settle", call.id]] if call.id in self._store.state.effects else []
         if operations:
             await self._store.commit(operations, record=self._execution.with_host(record))
         else:
-            await self._execution.begin(record, call_id, may_defer=repeat)
+            await self._execution.begin(record, call.id, may_defer=call.repeat)
 
-    def _result_events(self, call_id: str, result: Result) -> list[Json]:
-        own = [message for message in results_in(result) if logged_id(message.tool_call_id) == call_id]
+    def _result_events(self, call: _Call, result: Result) -> list[Json]:
+        own = [message for message in results_in(result) if logged_id(message.tool_call_id) == call.id]
         return self._display.result_events(own[0]) if own else []
 
-    async def _execute(
-        self, attempt: Attempt, request: ToolCallRequest, execute: Execute, call: str, repeat: bool
-    ) -> Result:
-        namespace, call_id = request.runtime.config["configurable"]["checkpoint_ns"], _id_of(request)
-        earlier = self._store.state.tool_answers.get(call)
+    async def _execute(self, attempt: Attempt, call: _Call) -> Result:
+        earlier = self._store.state.tool_answers.get(call.key)
         answers = self._saver.load(earlier) if earlier else []
-        if interrupt_id(call) in self._answers:
-            answers.append(self._answers[interrupt_id(call)])
-        isolate(request.runtime.config, call, answers)
-        hold = self._execution.hold
+        if interrupt_id(call.key) in self._answers:
+            answers.append(self._answers[interrupt_id(call.key)])
+        isolate(call.request.runtime.config, call.key, answers)
+        hold, progress = self._execution.hold, self._execution.progress
         try:
-            with self._unfinished_until_outcome(call, _Unfinished(attempt, call_id, repeat, asyncio.current_task())):
-                return await detached(self._execution.progress, hold, attempt, lambda: execute(request), self._timeout)
+            self._unfinished[call.key] = call, attempt
+            result = await detached(progress, hold, attempt, lambda: call.execute(call.request), self._timeout)
         except BaseException as error:
+            if isinstance(error, Exception):  # after a cancel, the call stays unfinished
+                del self._unfinished[call.key]
             if attempt.timeout and error is attempt.timeout:
-                content = failed_result(timeout_members(attempt.timeout, repeat=repeat))
-                return _error_for(request, content)
+                return call.error(failed_result(timeout_members(attempt.timeout, repeat=call.repeat)))
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
                 check_pause(attempt.name, self._execution.journal.begun)
-                asked = [own_interrupt(interrupt, namespace, call) for interrupt in error.args[0]]
+                asked = [own_interrupt(interrupt, call.namespace, call.key) for interrupt in error.args[0]]
                 ids = [interrupt.id for interrupt in asked]
-                await self._store.commit([["tool_pause", call, self._saver.dump(answers)], ["ask", ids]])
-                self._answers.pop(interrupt_id(call), None)
-                self._interrupts[namespace].update(zip(ids, asked, strict=True))
-                self.asking.update(dict.fromkeys(ids, call_id))
+                await self._store.commit([["tool_pause", call.key, self._saver.dump(answers)], ["ask", ids]])
+                self._answers.pop(interrupt_id(call.key), None)
+                self._interrupts[call.namespace].update(zip(ids, asked, strict=True))
+                self.asking.update(dict.fromkeys(ids, call.id))
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
                 # A call has only one result, and the node's retry policy may still run this one again.
                 members = error_members(error, hold.run_id)
-                self._failures[call] = call_id, {"step": attempt.name, **members, **attempt.measures()}
+                self._failures[call.key] = call.id, {"step": attempt.name, **members, **attempt.measures()}
                 note_failed(error, hold.run_id, attempt.name)
             raise
-
-    @contextmanager
-    def _unfinished_until_outcome(self, call: str, unfinished: _Unfinished) -> Iterator[None]:
-        """A call stays unfinished after a cancel."""
-        self._unfinished[call] = unfinished
-        try:
-            yield
-        except Exception:
-            del self._unfinished[call]
-            raise
-        del self._unfinished[call]
+        del self._unfinished[call.key]
+        return result
 
     async def _store_result(
-        self, call: str, result: Result, events: list[Json], record: Json | None, changes: Sequence[Operation] = ()
+        self, call: _Call, result: Result, events: list[Json], record: Json | None, changes: Sequence[Operation] = ()
     ) -> None:
         for message in results_in(result):
             message.id = message.id or str(uuid.uuid4())
-        await self._store.commit([["tool_result", call, self._saver.dump(result)], *changes], events, record)
+        await self._store.commit([["tool_result", call.key, self._saver.dump(result)], *changes], events, record)
         if record:
             self._execution.journal.finished[record["step"]] = record
 
@@ -365,16 +363,6 @@ class ToolCalls(BaseCallbackHandler):
         """A new host does not pass through finished nodes, so it cannot count how often they have used this id."""
         names = (f"tool:{escape(call_id)}#{number}" for number in itertools.count(1))
         return next(name for name in names if name not in self._execution.journal.finished)
-
-
-def _id_of(request: ToolCallRequest) -> str:
-    """Returns the id that a call has in the log. Only the messages of the graph have that of the provider."""
-    return logged_id(request.tool_call["id"] or "")
-
-
-def _error_for(request: ToolCallRequest, content: str) -> ToolMessage:
-    call = request.tool_call
-    return ToolMessage(content, tool_call_id=call["id"] or "", name=call["name"], status="error")
 
 
 _current_calls: ContextVar[ToolCalls | None] = ContextVar("runlog_tool_calls", default=None)

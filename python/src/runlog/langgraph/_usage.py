@@ -11,7 +11,7 @@ from langchain_core.messages import AIMessage, BaseMessage
 from langchain_core.outputs import LLMResult
 
 from .._attachments import mark_of
-from .._events import Json, step_record
+from .._events import Json, step_record, without_none
 from .._records._causes import cause_of
 from .._records._failures import attempt_members
 from ._chain import NAME
@@ -59,7 +59,7 @@ class Usage(BaseCallbackHandler):
             self._execution.store_instructions(name, request)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
-        if isinstance(error, Exception) or not self._execution.hold.stopped.done():  # otherwise it is cut off
+        if isinstance(error, Exception) or not self._execution.hold.has_stopped:  # otherwise it is cut off
             self._end(run_id, details.get("response"), attempt_members(error) | {"cause": _cause_of(error)})
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
@@ -69,7 +69,7 @@ class Usage(BaseCallbackHandler):
         """Stores the outcomes that no record of the graph has followed, also if somebody has cancelled the run."""
         writer, outcomes = self._execution.writer, self._store.model_calls
         while outcomes:
-            (writer.add_after_stop if writer.has_stopped else writer.stream)(step_record(outcomes.pop(0)))
+            (writer.add_after_stop if writer.hold.has_stopped else writer.stream)(step_record(outcomes.pop(0)))
 
     def _end(self, run_id: uuid.UUID, response: LLMResult | None, outcome: Json) -> None:
         if not (call := self._calls.pop(run_id, None)):
@@ -124,4 +124,4 @@ def _tokens_of(message: AIMessage, settings: Json) -> Json:
         "cachedInputTokens": input.get("cache_read"),
         "cacheWriteInputTokens": input.get("cache_creation"),
     }
-    return {name: value for name, value in tokens.items() if value is not None}
+    return without_none(tokens)

@@ -5,6 +5,7 @@ import copy
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from typing import Any
 
 from .._errors import describe
 from .._events import Json
@@ -12,7 +13,7 @@ from ._display import Display
 from ._failures import Reply, ids_in, refusal, reported, unanswered
 from ._request import ModelRequest
 from ._sse import Event, Events
-from ._wire import Call, Wire
+from ._wire import Call
 
 _MAX_ERROR_BYTES = 1 << 20
 
@@ -83,7 +84,7 @@ class Reception:
         return {"frames": self.wire.joined()}
 
     def _remove_echoes(self, stored: Json) -> list[str]:
-        echo = _echo_in(self.wire, stored) if self.wire.echoes else {}
+        echo = _echo_in(stored) if self.wire.echoes else {}
         names = [name for name in self.wire.echoes if name in echo and name in self._request.body]
         echo.update(dict.fromkeys(names))
         return names
@@ -115,9 +116,9 @@ class Reception:
 
 def reply_of(request: ModelRequest, stored: Json) -> Reply:
     """Returns the HTTP answer for the value of a step."""
-    wire, stored = request.wire(request.body, Display()), copy.deepcopy(stored)
+    wire, stored = request.wire(request.body), copy.deepcopy(stored)
     for name in stored.get("echoed", ()):
-        _echo_in(wire, stored)[name] = request.body.get(name)
+        _echo_in(stored)[name] = request.body.get(name)
     # This JSON is ASCII. The SDK of Google would split a line at U+2028.
     if "body" in stored or request.wants_array:
         kind = "application/json"
@@ -131,7 +132,7 @@ def reply_of(request: ModelRequest, stored: Json) -> Reply:
 
 def calls_in(request: ModelRequest, stored: Json) -> list[Call]:
     """Returns the calls in the value of a step, with the ids that they have in the log."""
-    wire = request.wire(request.body, Display())
+    wire = request.wire(request.body)
     if "body" in stored:
         wire.take_whole(stored["body"])
     for frame in wire.replay(stored["frames"]) if "frames" in stored else ():
@@ -141,8 +142,8 @@ def calls_in(request: ModelRequest, stored: Json) -> list[Call]:
     return [call._replace(id=id) for call, id in zip(calls, ids, strict=True)]
 
 
-def _echo_in(wire: Wire, stored: Json) -> Json:
-    return stored.get("body") or wire.echo_in(stored["frames"][0])
+def _echo_in(stored: Json) -> Any:
+    return stored.get("body") or stored["frames"][0]["response"]
 
 
 def _event_of(frame: Json, *, has_name: bool) -> str:

@@ -5,7 +5,7 @@ import json
 from collections.abc import Iterator
 
 from .._events import Json, to_text
-from ._display import SIGNED_AFTER, SIGNED_WITH, Display
+from ._display import SIGNED_AFTER, SIGNED_WITH
 from ._thinking import digest_of, setup_of
 from ._wire import Call, Result, Wire, objects_in, sum_of, text_of, texts_of, update
 
@@ -17,8 +17,7 @@ class Anthropic(Wire):
 
     name, provider, has_event_names = "anthropic", "anthropic", True
 
-    def __init__(self, request: Json, display: Display) -> None:
-        super().__init__(request, display)
+    def __post_init__(self) -> None:
         self._entries: list[Json] = []
         self._blocks: dict[int, Json] = {}  # the entries of the blocks
         self._message: Json = {}

@@ -4,8 +4,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._events import Json, to_text
-from ._display import Display
-from ._wire import Call, Result, Wire, objects_in, text_of, texts_of, update, without
+from ._wire import Call, Result, Wire, objects_in, openai_tokens, text_of, texts_of, update, without
 
 _LABELS = ("role", "id", "type", "name", "format", "channel")  # providers repeat these. All other texts are deltas
 _ARGUMENTS = {"function": "arguments", "custom": "input"}  # by the type of a call
@@ -16,8 +15,7 @@ class Chat(Wire):
 
     name, provider, last_event = "chat", "openai", "[DONE]"
 
-    def __init__(self, request: Json, display: Display) -> None:
-        super().__init__(request, display)
+    def __post_init__(self) -> None:
         self._head: Json = {}
         self._choices: dict[int, _Choice] = {}
 
@@ -65,17 +63,7 @@ class Chat(Wire):
         return [*map(_call_of, self._choices[0].calls)] if 0 in self._choices else []
 
     def tokens(self) -> Json:
-        usage = self._head.get("usage") or {}
-        input, output = usage.get("prompt_tokens_details") or {}, usage.get("completion_tokens_details") or {}
-        return {
-            "model": self._head.get("model"),
-            "inputTokens": usage.get("prompt_tokens"),
-            "outputTokens": usage.get("completion_tokens"),
-            "totalTokens": usage.get("total_tokens"),
-            "reasoningTokens": output.get("reasoning_tokens"),
-            "cachedInputTokens": input.get("cached_tokens"),
-            "cacheWriteInputTokens": input.get("cache_write_tokens"),
-        }
+        return openai_tokens(self._head, "prompt", "completion")
 
     def error_in(self, frame: Json) -> Any:
         failed = (choice for choice in frame.get("choices") or () if choice.get("finish_reason") == "error")

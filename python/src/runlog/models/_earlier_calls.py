@@ -49,12 +49,6 @@ class EarlierCalls:
         self._calls: list[EarlierCall] | None = None
         self._lock = asyncio.Lock()  # parallel tools keep their order
 
-    @staticmethod
-    def of(execution: Execution) -> "EarlierCalls":
-        """Returns the one for a run."""
-        calls: EarlierCalls = execution.integrations.setdefault(EarlierCalls, EarlierCalls(execution))
-        return calls
-
     async def all(self) -> list[EarlierCall]:
         """Returns the calls, those of the newest message first."""
         async with self._lock:

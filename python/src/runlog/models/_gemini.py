@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._events import Json, to_text
-from ._display import Display
 from ._wire import Call, Result, Wire, key_of, objects_in, sum_of, texts_of, update, without
 
 _GROWING = ("citationMetadata", "logprobsResult")  # each chunk adds to the lists in these members of a candidate
@@ -19,8 +18,7 @@ class Gemini(Wire):
 
     name, provider = "gemini", "google"
 
-    def __init__(self, request: Json, display: Display) -> None:
-        super().__init__(request, display)
+    def __post_init__(self) -> None:
         self._head: Json = {}
         self._candidates: dict[int, Json] = {}
         self._texts = 0  # reasoning after a text is a new message

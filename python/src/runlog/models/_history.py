@@ -69,12 +69,12 @@ async def history_for(
     if format == "anthropic" and not (thinking and is_as_signed(history["messages"], run.messages)):
         history["messages"] = without_thinking(history["messages"])
     elif format == "anthropic":
-        EarlierThinking.of(run._execution).expect(run.messages)
+        run._execution.shared(EarlierThinking).expect(run.messages)
     return history
 
 
 async def _read_export(execution: Execution, format: str, max_chars: int) -> Json:
-    nodes, hold, end = execution.nodes, execution.hold, await EarlierCalls.of(execution).settle()
+    nodes, hold, end = execution.nodes, execution.hold, await execution.shared(EarlierCalls).settle()
     path = thread_path(hold.thread_id, "/envelope")
     envelope = await nodes.read(path, {"head": hold.first_run_id, "at": 1, "format": format, "maxChars": max_chars})
     if "offset" not in envelope:  # the node has ignored `at`, so a new host would get the run's own answers

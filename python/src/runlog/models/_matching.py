@@ -68,8 +68,8 @@ async def let_equal_calls_begin(scopes: Scopes, calls: Iterable[Call]) -> None:
 
 async def take_call(execution: Execution, use: Use) -> Choice:
     """It raises if the call lacks its approval, because the run that gets one would have the effect again."""
-    scopes = Scopes.of(execution)
-    calls = [] if scopes.is_in_tool() else await EarlierCalls.of(execution).all()
+    scopes = execution.shared(Scopes)
+    calls = [] if scopes.is_in_tool() else await execution.shared(EarlierCalls).all()
     if use.call_id and not scopes.is_in_tool():
         await _refuse_if_answered(execution, logged_id(use.call_id), calls)
     if calls:
@@ -90,7 +90,7 @@ async def take_call(execution: Execution, use: Use) -> Choice:
 
 
 def _take_earlier(execution: Execution, use: Use, best: list[EarlierCall], free: list[EarlierCall]) -> Choice:
-    call, scopes, journal = best[0], Scopes.of(execution), execution.journal
+    call, scopes, journal = best[0], execution.shared(Scopes), execution.journal
     is_new = not call.has_begun and f"{scopes.current().prefix}{call.step}#1" not in journal.begun
     own = _next_name(execution, use.own_step)  # commit 55acc7f4 has run the tool as this step, which must keep its key
     if is_new and (own in journal.begun or own in journal.earlier.others):
@@ -109,7 +109,7 @@ def _take_earlier(execution: Execution, use: Use, best: list[EarlierCall], free:
 
 def _own_calls(execution: Execution, use: Use, *, needs_id: bool) -> list[Expected]:
     """Returns the free calls of this run that fit best."""
-    scopes, id = Scopes.of(execution), use.call_id
+    scopes, id = execution.shared(Scopes), use.call_id
     calls = [call for scope in scopes.enclosing() for call in scope.calls]
     may_look_further = not (needs_id or scopes.is_in_tool() or current_framework.get().place())
     if id and id in execution.calls and may_look_further and all(call.sent_id != id for call in calls):
@@ -134,13 +134,13 @@ def _take_own(execution: Execution, use: Use, best: list[Expected]) -> Choice:
     if step == unsure:
         warn_once("the arguments of the tool %s do not show its call. %s", use.name, _ID_ADVICE)
         call.may_have_run = True
-    Scopes.of(execution).take(step)
+    execution.shared(Scopes).take(step)
     return step, call.id if step == call.step and not call.is_silent else None
 
 
 def _shows_call(execution: Execution, use: Use, best: list[Expected]) -> bool:
     """Returns whether a use leaves no doubt. Taken calls compete, too, because a program can run a tool twice."""
-    call, scopes = best[0], Scopes.of(execution)
+    call, scopes = best[0], execution.shared(Scopes)
     if use.call_id and (use.call_id == call.sent_id or use.call_id in execution.calls):
         return use.call_id == call.sent_id and len(best) == 1
     lacking, extra = use.distance_to(call)
@@ -162,7 +162,7 @@ def _differ(calls: Iterable[Expected | EarlierCall]) -> bool:
 
 
 def _next_name(execution: Execution, step: str) -> str:
-    return f"{Scopes.of(execution).current().prefix}{step}#{execution.scopes.count_of(step) + 1}"
+    return f"{execution.shared(Scopes).current().prefix}{step}#{execution.scopes.count_of(step) + 1}"
 
 
 def _is_recorded(execution: Execution, step: str) -> bool:
@@ -171,8 +171,8 @@ def _is_recorded(execution: Execution, step: str) -> bool:
 
 async def _refuse_if_answered(execution: Execution, call_id: str, calls: list[EarlierCall]) -> None:
     """The run with the approval has had the effect of a call that has its result."""
-    is_open = call_id in Scopes.of(execution).call_ids or any(call_id in (one.id, as_sent(one.id)) for one in calls)
-    if not is_open and (state := await EarlierCalls.of(execution).unanswered_question_about(call_id)):
+    is_open = call_id in execution.shared(Scopes).call_ids or any(call_id in (one.id, as_sent(one.id)) for one in calls)
+    if not is_open and (state := await execution.shared(EarlierCalls).unanswered_question_about(call_id)):
         raise _not_approved(call_id, state)
 
 

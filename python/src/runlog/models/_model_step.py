@@ -1,8 +1,9 @@
 """The step that gets the answer to one request."""
 
+import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import dataclass
 
 from .._attachments import mark_of
@@ -18,7 +19,7 @@ from .._steps._function_task import Options, perform
 from .._steps._scopes import current_framework
 from ._answer import Reception, calls_in, reply_of
 from ._anthropic import Anthropic
-from ._caller import run_of_caller
+from ._caller import ADVICE, run_of_caller
 from ._display import Display
 from ._earlier_calls import EarlierCall, EarlierCalls
 from ._failures import Reply
@@ -27,6 +28,8 @@ from ._request import ModelRequest
 from ._scopes import Expected, Scopes
 from ._thinking import EarlierThinking, setup_of
 from ._wire import Result, objects_in
+
+_PAUSE = 0.02  # before a refusal. A loop that catches it must not block the host
 
 
 @dataclass(frozen=True)
@@ -39,21 +42,18 @@ class Settings:
     stores_instructions: bool
 
 
+@dataclass
 class Exchange:
     """One attempt, as the code that sends the request sees it."""
 
-    def __init__(self, request: ModelRequest, attempt: Attempt, display: Display) -> None:
-        self.request, self._attempt, self._display = request, attempt, display
-        self.reception: Reception | None = None
-
-    @property
-    def is_given_up(self) -> bool:
-        """Whether the attempt has ended. No cancel reaches a thread, so it must ask."""
-        return self._attempt.returned
+    request: ModelRequest
+    attempt: Attempt
+    display: Display
+    reception: Reception | None = None
 
     def receive(self, status: int, headers: Mapping[str, str]) -> Reception:
         """Takes the head of the provider's answer."""
-        self.reception = Reception(self.request, status, headers, self._display)
+        self.reception = Reception(self.request, status, headers, self.display)
         return self.reception
 
 
@@ -75,7 +75,7 @@ def run_for_request() -> Run | None:
 
 def refuse_outside_steps(run: Run) -> None:
     """A request in a format that the transport cannot store needs a step of the program around it."""
-    if not context_of_caller().run(list, run._execution.scopes.enclosing()):
+    if not context_of_caller().run(run._execution.scopes.attempt):
         raise RunlogError(
             "bad_request",
             "DurableTransport cannot store this API of Bedrock, so a new host would get another answer. "
@@ -86,10 +86,13 @@ def refuse_outside_steps(run: Run) -> None:
 async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
     """Returns the stored answer to a request. Call this in the host's event loop."""
     execution = run._execution
-    scopes = Scopes.of(execution)
+    if isinstance(execution.progress.refusal(None), RunlogError):  # a worker can outlive its run
+        await asyncio.sleep(_PAUSE)
+        raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
+    scopes = execution.shared(Scopes)
     scope, is_silent = scopes.current(), settings.is_silent or scopes.is_in_tool()
     scope.forget_calls_in(request.text)
-    owed = scopes.owed([one for one in request.wire(request.body, Display()).inputs() if isinstance(one, Result)])
+    owed = scopes.owed([one for one in request.wire(request.body).inputs() if isinstance(one, Result)])
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
     async def ask(step: Step) -> Json:
@@ -102,9 +105,12 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
             execution.store_instructions(attempt.name, {"model": request.model, **request.body})
         origin = {} if is_silent else {"model": request.model, "messageId": attempt.text.id}
         exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
-        with _counting(attempt, exchange):
+        try:
             stored = await send(exchange) | origin
-        _replace_repeated_ids(request.body, stored, step.key, await EarlierCalls.of(execution).all())
+        finally:  # the tokens of an answer that breaks off count, too
+            if exchange.reception and (tokens := exchange.reception.tokens()):
+                attempt.count(tokens)
+        _replace_repeated_ids(request.body, stored, step.key, await execution.shared(EarlierCalls).all())
         _give_ids(request, stored, scopes.call_ids, step.key)
         for call in () if is_silent else calls_in(request, stored):
             attempt.call(str(call.id), call.name, call.arguments)
@@ -117,7 +123,7 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         raise execution.fail(error) from None
     stored = await perform(execution, name, ask, Options(backoff=settings.backoff, timeout=settings.timeout))
     if stored.get("signedWith") != setup:
-        EarlierThinking.of(execution).expect_stale(stored)
+        execution.shared(EarlierThinking).expect_stale(stored)
     if calls := {str(call.id): call for call in calls_in(request, stored)}:
         scopes.call_ids.update(calls)
         await let_equal_calls_begin(scopes, calls.values())
@@ -132,16 +138,6 @@ async def _store_results(execution: Execution, results: dict[str, Result]) -> No
         if not execution.calls.get(id):
             with suppress(RunlogError):  # a parallel request has stored it, or it is too large
                 await execution.commit([result_event(id, content, {"failed": True} if has_failed else None)])
-
-
-@contextmanager
-def _counting(attempt: Attempt, exchange: Exchange) -> Iterator[None]:
-    """The tokens of an answer that breaks off count, too."""
-    try:
-        yield
-    finally:
-        if exchange.reception and (tokens := exchange.reception.tokens()):
-            attempt.count(tokens)
 
 
 def _replace_repeated_ids(body: Json, stored: Json, key: str, earlier: list[EarlierCall]) -> None:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from .._earlier_records import EarlierRecords
 from .._events import Json
 from ._prompt_forms import PromptForm
-from ._wire import objects_in, texts_of
+from ._wire import objects_in, text_of, texts_of
 
 _PARALLEL_READS = 8
 _MODEL_STEP = re.compile("(^|/)model:[^/]*$")
@@ -92,7 +92,7 @@ def _original_of(form: PromptForm, messages: list[Json], answers: dict[str, Json
         answer = answers.get(message["id"]) or answers.get(re.sub(r"-\d+$", "", message["id"]))
         if answer and answer is not last:
             pieces += form.pieces_of(last := answer)
-        elif not answer and (text := "".join(texts_of(message.get("content")))).strip():
+        elif not answer and (text := text_of(message.get("content"))).strip():
             pieces.append(form.piece_for(text))
     return form.joined(pieces) if last else []
 

@@ -7,7 +7,7 @@ import json
 import re
 from abc import ABC, abstractmethod
 from collections import Counter
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from .._events import Json, to_text
 from ._anthropic import content_of
@@ -194,9 +194,8 @@ PROMPT_FORMS = {
 }
 
 
-def _body_of(stored: Json) -> Json:
-    body: Json = stored.get("body") or stored["frames"][0]
-    return body
+def _body_of(stored: Json) -> Any:
+    return stored.get("body") or stored["frames"][0]
 
 
 def _known_part(part: Json) -> Json:

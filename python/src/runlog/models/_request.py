@@ -6,10 +6,9 @@ import re
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from .._events import Json
+from .._events import Json, dicts_in
 from ._anthropic import Anthropic
 from ._chat import Chat
-from ._display import Display
 from ._gemini import Gemini
 from ._responses import Responses
 from ._wire import Wire
@@ -59,8 +58,8 @@ class ModelRequest:
         self.wants_array = url.path.endswith(":streamGenerateContent") and url.params.get("alt") != "sse"
         """Whether the frames of a stream are a JSON array, and no events."""
         self._secrets = sorted(secrets, key=len, reverse=True)
-        self.turn = wire(body, Display()).turn()
-        forms = json.dumps(self.turn), _WORD_WITH_DIGIT.sub("", self.text), _TIME.sub("", self.text), self.text
+        turn = wire(body).turn()
+        forms = json.dumps(turn), _WORD_WITH_DIGIT.sub("", self.text), _TIME.sub("", self.text), self.text
         self.digests = Digests(*map(digest, forms))
 
     def without_secrets(self, text: str) -> str:
@@ -117,6 +116,6 @@ def _secrets_of(request: Any, body: Json) -> set[str]:
 
 def _strings_in(body: Json) -> list[tuple[str, str]]:
     """Returns the settings of the MCP servers that the provider calls. They have keys, too."""
-    servers = [one for name in ("tools", "mcp_servers") if isinstance(body.get(name), list) for one in body[name]]
-    owners = [owner for one in servers if isinstance(one, dict) for owner in (one, one.get("headers"))]
-    return [item for owner in owners if isinstance(owner, dict) for item in owner.items() if isinstance(item[1], str)]
+    servers = dicts_in(body.get("tools"), body.get("mcp_servers"))
+    owners = dicts_in(servers, [one.get("headers") for one in servers])
+    return [item for owner in owners for item in owner.items() if isinstance(item[1], str)]

@@ -4,8 +4,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._events import Json, to_text
-from ._display import Display
-from ._wire import Call, Result, Wire, objects_in, text_of, texts_of
+from ._wire import Call, Result, Wire, objects_in, openai_tokens, text_of, texts_of
 
 _ENDS = ("response.completed", "response.incomplete")
 _ARGUMENTS = {"function_call": "arguments", "custom_tool_call": "input"}  # by the type of an item
@@ -27,8 +26,7 @@ class Responses(Wire):
         *("metadata", "user", "safety_identifier", "prompt_cache_key"),
     )
 
-    def __init__(self, request: Json, display: Display) -> None:
-        super().__init__(request, display)
+    def __post_init__(self) -> None:
         self._end = ""
         self._response: Json = {}
         self._items: dict[int, Json] = {}
@@ -89,26 +87,12 @@ class Responses(Wire):
         return [_call_of(item) for item in self._response["output"] if item.get("type") in _ARGUMENTS]
 
     def tokens(self) -> Json:
-        usage = self._response.get("usage") or {}
-        input, output = usage.get("input_tokens_details") or {}, usage.get("output_tokens_details") or {}
-        return {
-            "model": self._response.get("model"),
-            "inputTokens": usage.get("input_tokens"),
-            "outputTokens": usage.get("output_tokens"),
-            "totalTokens": usage.get("total_tokens"),
-            "reasoningTokens": output.get("reasoning_tokens"),
-            "cachedInputTokens": input.get("cached_tokens"),
-            "cacheWriteInputTokens": input.get("cache_write_tokens"),
-        }
+        return openai_tokens(self._response, "input", "output")
 
     def error_in(self, frame: Json) -> Any:
         if frame.get("type") == "response.failed":
             return frame["response"].get("error") or "the response has failed"
         return frame.get("error") or (frame if frame.get("type") == "error" else None)
-
-    def echo_in(self, frame: Json) -> Json:
-        response: Json = frame["response"]
-        return response
 
     def _show(self, index: int, item: Json) -> None:
         if index in self._shown:

@@ -62,14 +62,6 @@ class Scopes:
         self._agent = self._new("", is_tool=False)
         self._inner: weakref.WeakKeyDictionary[Attempt, Scope] = weakref.WeakKeyDictionary()
 
-    @staticmethod
-    def of(execution: Execution) -> "Scopes":
-        """Returns the one for a run."""
-        if Scopes not in execution.integrations:
-            execution.integrations[Scopes] = Scopes(execution)
-        scopes: Scopes = execution.integrations[Scopes]
-        return scopes
-
     def current(self) -> Scope:
         """Returns the scope of the caller."""
         return next(self.enclosing())

@@ -3,16 +3,12 @@
 import codecs
 import re
 from collections.abc import Iterator
-from typing import NamedTuple
 
 _LINE_END = re.compile(rb"\r\n|\r|\n")
 
 
-class Event(NamedTuple):
-    """One event that has data."""
-
-    name: str
-    data: str
+Event = tuple[str, str]
+"""A name and its data."""
 
 
 class Events:
@@ -50,4 +46,4 @@ class Events:
             name, data = self._name, b"\n".join(self._data)
             self._name, self._data = b"", []
             if data:
-                yield Event(name.decode(errors="replace"), data.decode(errors="replace"))
+                yield name.decode(errors="replace"), data.decode(errors="replace")

@@ -7,15 +7,16 @@ The signature also covers the system prompt and the tools, which a clock or a de
 shows those, so the transport compares them. The JavaScript package computes the same digests.
 """
 
+import functools
 import hashlib
 import json
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from .._events import Json
+from .._events import Json, object_in
 from .._steps._execution import Execution
 from ._display import SIGNED_AFTER, SIGNED_WITH
-from ._wire import objects_in, texts_of, without
+from ._wire import objects_in, text_of, without
 
 _MEMBERS = ("role", "type", "text", "source", "id", "name", "input", "tool_use_id")  # the model reads these
 
@@ -23,14 +24,8 @@ _MEMBERS = ("role", "type", "text", "source", "id", "name", "input", "tool_use_i
 class EarlierThinking:
     """The thinking that `history_for` has given to a run, and that which an earlier host has got with another setup."""
 
-    def __init__(self) -> None:
+    def __init__(self, _: Execution) -> None:
         self._setups: dict[Any, str | None] = {}  # by signature
-
-    @staticmethod
-    def of(execution: Execution) -> "EarlierThinking":
-        """Returns the one for a run."""
-        thinking: EarlierThinking = execution.integrations.setdefault(EarlierThinking, EarlierThinking())
-        return thinking
 
     def expect(self, conversation: Iterable[Any]) -> None:
         """Takes the messages up to the run's question."""
@@ -48,7 +43,7 @@ class EarlierThinking:
         setups = {self._setups[_signature_in(block)] for block in blocks} - {None}
         if not setups or setups == {setup_of(request)}:
             return None
-        return request | {"messages": _without(objects_in(request["messages"]), self._has)}
+        return request | {"messages": without_thinking(objects_in(request["messages"]), self._has)}
 
     def _has(self, block: Json) -> bool:
         return _is_thinking(block) and _signature_in(block) in self._setups
@@ -57,7 +52,7 @@ class EarlierThinking:
 def setup_of(request: Json) -> str:
     """Returns the digest of the system prompt and the tools of a request."""
     tools = [without(tool, "cache_control") for tool in objects_in(request.get("tools"))]
-    return _digest("", ["".join(texts_of(request.get("system"))), tools])
+    return _digest("", [text_of(request.get("system")), tools])
 
 
 def digest_of(messages: Any) -> str:
@@ -72,13 +67,12 @@ def is_as_signed(messages: list[Json], conversation: Iterable[Any]) -> bool:
     return all(signed.get(_signature_in(block)) in (None, digest) for block, digest in thinking)
 
 
-def without_thinking(messages: list[Json]) -> list[Json]:
-    """Returns a copy of an export."""
-    return _without(messages, _is_thinking)
+def _is_thinking(block: Json) -> bool:
+    return block.get("type") in ("thinking", "redacted_thinking")
 
 
-def _without(messages: list[Json], is_unwanted: Callable[[Json], bool]) -> list[Json]:
-    """Drops blocks, and the messages that have no others."""
+def without_thinking(messages: list[Json], is_unwanted: Callable[[Json], bool] = _is_thinking) -> list[Json]:
+    """Returns a copy without these blocks, and without the messages that have no others."""
     kept = []
     for message in messages:
         blocks = objects_in(message.get("content"))
@@ -89,19 +83,13 @@ def _without(messages: list[Json], is_unwanted: Callable[[Json], bool]) -> list[
     return kept
 
 
-def _is_thinking(block: Json) -> bool:
-    return block.get("type") in ("thinking", "redacted_thinking")
-
-
 def _signature_in(block: Json) -> str:
     return str(block.get("signature") or block.get("data"))
 
 
 def _signature_of(message: Json) -> Any:
-    redacted: Any = message
-    for name in ("metadata", "ai-sdk", "providerMetadata", "anthropic", "redactedData"):
-        redacted = redacted.get(name) if isinstance(redacted, dict) else None
-    return message.get("encryptedValue") or redacted
+    of_provider = functools.reduce(object_in, ("metadata", "ai-sdk", "providerMetadata", "anthropic"), message)
+    return message.get("encryptedValue") or of_provider.get("redactedData")
 
 
 def _blocks_of(messages: Any) -> Iterator[Json]:
@@ -117,7 +105,7 @@ def _with_digests(messages: Any) -> Iterator[tuple[Json, str]]:
     for block in _blocks_of(messages):
         content = block.get("content")  # of the result of a tool
         sources = [part["source"] for part in objects_in(content) if "source" in part]
-        result = ["".join(texts_of(content)), sources, bool(block.get("is_error"))]
+        result = [text_of(content), sources, bool(block.get("is_error"))]
         whole = _digest(whole, [*map(block.get, _MEMBERS), *result, block.get("signature"), block.get("data")])
         before_thinking = before_thinking if _is_thinking(block) else whole
         yield block, before_thinking

@@ -10,6 +10,7 @@ from datetime import timedelta
 from typing import Any, TypeVar, overload
 
 from .._errors import StepFailed
+from .._options import flag_of
 from .._retry import Backoff, Retry
 from .._runtime._calling import call, in_loop
 from .._runtime._threads import context_of_caller
@@ -63,8 +64,7 @@ def durable_tool(
     Each host gets the function's result or exception. Outside a run, the function is only called. Inside a run, a
     function that is not async must be called in a thread.
     """
-    if not isinstance(repeat, bool):  # "false" would repeat the effect
-        raise TypeError(f"repeat must be True or False, not {repeat!r}")
+    flag_of(repeat, "repeat")
     options = Options(repeat, None, Backoff.of(retry), timeout_of(timeout), keeps_types=True, is_exact=True)
     return functools.partial(_decorated, name=name, options=options) if fn is None else _decorated(fn, name, options)
 

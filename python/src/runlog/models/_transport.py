@@ -16,15 +16,14 @@ from .._run import Run
 from .._runtime._calling import in_loop
 from .._runtime._threads import in_thread
 from .._times import timeout_of
-from ._caller import ADVICE, wait_for
+from ._caller import wait_for
 from ._clients import Clients
 from ._failures import ModelError, Reply, reply_to, unanswered
-from ._model_step import Exchange, Send, Settings, answer, refuse_outside_steps, run_for_request
+from ._model_step import Exchange, Settings, answer, refuse_outside_steps, run_for_request
 from ._request import ModelRequest, is_unread, may_ask_model, model_request
 from ._thinking import EarlierThinking
 
 _RETRY: Retry = {"attempts": 5, "delay": 0.5}
-_PAUSE = 0.02  # before a refusal. A loop that catches it must not block the host
 
 _AnyTransport: Any = object  # type checkers must accept it as each of the four kinds of transports
 
@@ -95,7 +94,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return reception.stored()
 
         try:
-            work = self._answer(run, asked, lambda exchange: in_loop(caller, send(exchange)))
+            work = answer(run, asked, self._settings, lambda exchange: in_loop(caller, send(exchange)))
             return _response(request, await run._on_host(work))
         except (StepFailed, RunlogError) as error:
             return error_response(request, error)
@@ -117,13 +116,13 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
                 with contextlib.closing(response):
                     reception, pieces = exchange.receive(response.status_code, response.headers), response.iter_bytes()
                     while reception.wants_more and (piece := next(pieces, None)) is not None:
-                        if exchange.is_given_up:
+                        if exchange.attempt.returned:  # no cancel reaches a thread
                             raise asyncio.CancelledError
                         reception.feed(piece)
             return reception.stored()
 
         try:
-            work = self._answer(run, asked, lambda exchange: in_thread(lambda: send(exchange)))
+            work = answer(run, asked, self._settings, lambda exchange: in_thread(lambda: send(exchange)))
             return _response(request, wait_for(run, work, "A synchronous client", "Use an asynchronous one"))
         except (StepFailed, RunlogError) as error:
             return error_response(request, error)
@@ -150,12 +149,6 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
 
-    async def _answer(self, run: Run[Any], request: ModelRequest, send: Send) -> Reply:
-        if isinstance(run._execution.progress.refusal(None), RunlogError):  # a worker can outlive its run
-            await asyncio.sleep(_PAUSE)
-            raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
-        return await answer(run, request, self._settings, send)
-
 
 def error_response(request: Any, error: Exception) -> Any:
     """Returns an answer after which an SDK does not repeat its request."""
@@ -177,7 +170,7 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
             refuse_outside_steps(run)
         return request, None
     is_signed = request.headers.get("authorization", "").startswith("AWS4-")  # that signature covers the body
-    if is_signed or not (body := EarlierThinking.of(run._execution).without_stale(asked.body)):
+    if is_signed or not (body := run._execution.shared(EarlierThinking).without_stale(asked.body)):
         return request, asked
     outdated = ("content-length", "content-encoding", "transfer-encoding")
     headers = [(name, value) for name, value in request.headers.multi_items() if name not in outdated]

@@ -4,6 +4,7 @@ import json
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from .._events import Json
@@ -26,15 +27,7 @@ class Result(NamedTuple):
     has_failed: bool = False
 
 
-class Turn(NamedTuple):
-    """Where in its conversation a request stands."""
-
-    question: list[str]
-    """The texts of the last message of the user."""
-    results: int
-    """The number of results of tools after that message."""
-
-
+@dataclass
 class Wire(ABC):
     """Reads one answer in one format. It shows the answer while it comes, and joins its deltas."""
 
@@ -44,19 +37,22 @@ class Wire(ABC):
     last_event: ClassVar[str | None] = None
     """The data of an event that follows the last frame."""
     echoes: ClassVar[tuple[str, ...]] = ()
-    """The members of a request that its answer repeats."""
+    """The members of a request that its answer repeats. A stream has them in `response`."""
 
-    def __init__(self, request: Json, display: Display) -> None:
-        self.request, self.display = request, display
-        self.is_over = False
-        """Whether the provider has said that no frame follows."""
+    request: Json
+    display: Display = field(default_factory=Display)
+    is_over: bool = False
+    """Whether the provider has said that no frame follows."""
 
-    def turn(self) -> Turn:
-        """Returns the place of the request in its conversation."""
+    @abstractmethod
+    def __post_init__(self) -> None: ...
+
+    def turn(self) -> tuple[list[str], int]:
+        """Returns the texts of the user's last message, and the number of results after it."""
         question, results = list[str](), 0
         for input in self.inputs():
             question, results = (question, results + 1) if isinstance(input, Result) else (input, 0)
-        return Turn([*self.continued(), *question], results)
+        return [*self.continued(), *question], results
 
     def continued(self) -> list[str]:
         """Returns the id of the answer that the request continues, if any."""
@@ -98,10 +94,6 @@ class Wire(ABC):
         """Returns the error that a frame or a body reports in spite of the status 200."""
         return frame.get("error")
 
-    def echo_in(self, frame: Json) -> Json:
-        """Returns the object of a stored frame that has the `echoes`."""
-        return frame
-
 
 def texts_of(content: Any) -> list[str]:
     """Returns the texts in the content of a message, which is a string or a list of parts."""
@@ -141,3 +133,18 @@ def sum_of(*counts: int | None) -> int | None:
     """Returns None if no count is known."""
     known = [count for count in counts if count is not None]
     return sum(known) if known else None
+
+
+def openai_tokens(answer: Json, input: str, output: str) -> Json:
+    """Is `Wire.tokens` for both APIs of OpenAI. Each has its own words for input and output."""
+    usage = answer.get("usage") or {}
+    of_input, of_output = (usage.get(f"{side}_tokens_details") or {} for side in (input, output))
+    return {
+        "model": answer.get("model"),
+        "inputTokens": usage.get(f"{input}_tokens"),
+        "outputTokens": usage.get(f"{output}_tokens"),
+        "totalTokens": usage.get("total_tokens"),
+        "reasoningTokens": of_output.get("reasoning_tokens"),
+        "cachedInputTokens": of_input.get("cached_tokens"),
+        "cacheWriteInputTokens": of_input.get("cache_write_tokens"),
+    }

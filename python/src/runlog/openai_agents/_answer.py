@@ -10,7 +10,7 @@ from openai.types.responses import Response, ResponseCompletedEvent, ResponseOut
 from openai.types.responses.response_usage import InputTokensDetails, OutputTokensDetails
 
 from .._call_ids import id_metadata, logged_id
-from .._events import Json
+from .._events import Json, without_none
 from .._holding._live_message import LiveMessage
 from .._step import Attempt
 from .._steps._execution import Execution
@@ -111,7 +111,7 @@ def name_calls(items: list[Json], key: str) -> None:
 
 def response_of(value: Json) -> ModelResponse:
     """Returns the answer in the value of a step."""
-    output = [_restore_item(item) for item in value["output"]]
+    output = Response.construct(output=value["output"]).output  # like the OpenAI client, this accepts unknown members
     return ModelResponse(output=output, usage=usage_of(value["usage"]), response_id=value["id"])
 
 
@@ -130,12 +130,6 @@ def last_events(value: Json) -> list[TResponseStreamEvent]:
         for index, item in enumerate(answer.output)
     ]
     return [*done, ResponseCompletedEvent.construct(type="response.completed", response=response)]
-
-
-def _restore_item(item: Json) -> TResponseOutputItem:
-    """Returns the object of a recorded item. Like the OpenAI client, it accepts members that it does not know."""
-    output: Any = [item]
-    return Response.construct(output=output).output[0]
 
 
 def usage_of(tokens: Json) -> Usage:
@@ -164,7 +158,7 @@ def tokens_of(usage: Any) -> Json:
         "cachedInputTokens": getattr(input_details, "cached_tokens", None),
         "cacheWriteInputTokens": getattr(input_details, "cache_write_tokens", None),
     }
-    return {name: count for name, count in tokens.items() if count is not None}
+    return without_none(tokens)
 
 
 def _metadata(item: Json, *names: str) -> Json:

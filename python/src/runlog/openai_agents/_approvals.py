@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from agents import Agent, RunResult, RunState, ToolApprovalItem
@@ -34,13 +33,6 @@ class _Question(NamedTuple):
 class _Decision(NamedTuple):
     approved: bool
     always: bool = False
-
-
-@dataclass
-class _Asked:
-    """What the runs that have asked this run's questions have stored. Each invocation takes its own."""
-
-    values: list[Json] | None = None
 
 
 class Approvals:
@@ -104,13 +96,14 @@ class Approvals:
         return decision
 
     async def _take(self) -> Json | None:
-        asked: _Asked = self._execution.integrations.setdefault(_Asked, _Asked())
-        if asked.values is None:
-            values = await _stored_for(self._execution)
-            asked.values = values if asked.values is None else asked.values  # another invocation can have been faster
-        for value in asked.values:
+        """The invocations share what the runs with the questions have stored. Each takes its own value."""
+        kept = self._execution.integrations
+        if Approvals not in kept:  # another invocation can be faster
+            kept.setdefault(Approvals, await _stored_for(self._execution))
+        values: list[Json] = kept[Approvals]
+        for value in values:
             if value["agent"] == self._agent.name:
-                asked.values.remove(value)
+                values.remove(value)
                 return value
         return None
 

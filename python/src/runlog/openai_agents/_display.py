@@ -79,15 +79,10 @@ class Display:
         await self.show_results(item.raw_item for item in result.new_items if item.type.endswith("output_item"))
         for value in self._answers:
             await self._show_answer(value)
-        if (
-            result.new_items
-            and not result.interruptions
-            and isinstance(last := result.new_items[-1], MessageOutputItem)
-        ):
+        last = result.new_items[-1] if result.new_items else None
+        if isinstance(last, MessageOutputItem) and not result.interruptions:  # an error handler can have made it
             answered: Sequence[Any] = result.raw_responses[-1].output if result.raw_responses else ()
-            if last.raw_item not in answered and self._execution.scopes.is_next(
-                "%answer"
-            ):  # an error handler has made it
+            if last.raw_item not in answered and self._execution.scopes.is_next("%answer"):
                 await self._show_answer(answer_value(None, "", [last.raw_item], None))
 
     async def fail(self) -> None:
@@ -98,9 +93,13 @@ class Display:
 
     async def time_out(self) -> None:
         """Like `fail`, after a timeout around the run. The SDK has cancelled its tools, and they time out."""
-        running = {id: one for id, one in self.attempts.items() if _has_no_outcome(one)}
+        running = {id: one for id, one in self.attempts.items() if one.is_given_up or not one.returned}
         await asyncio.gather(
-            *(self._execution.store_timeout(one, id, repeat=one.repeat) for id, one in running.items())
+            *(
+                self._execution.store_timeout(one, id, repeat=one.repeat)
+                for id, one in running.items()
+                if not one.timeout
+            )
         )
         await self.fail()
 
@@ -124,7 +123,3 @@ class Display:
             self._denied.discard(call_id)
             content = output if isinstance(output, str) else to_text(output)
             await self._execution.commit([result_event(call_id, content, metadata)])
-
-
-def _has_no_outcome(attempt: Attempt) -> bool:
-    return not attempt.timeout and (attempt.is_given_up or not attempt.returned)

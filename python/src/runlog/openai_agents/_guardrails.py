@@ -1,7 +1,6 @@
 """Guardrails as steps. Many ask a model, so a new host could otherwise get another verdict."""
 
 import copy
-import inspect
 from typing import Any
 
 from agents import (
@@ -12,7 +11,7 @@ from agents import (
 )
 
 from .._events import Json
-from .._runtime._calling import in_loop
+from .._runtime._calling import awaited, in_loop
 from .._step import Attempt
 from .._steps._scopes import escape
 from ._invocation import Invocation
@@ -28,8 +27,7 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
     label, of_agent = guardrail.get_name(), isinstance(guardrail, InputGuardrail | OutputGuardrail)
 
     async def check(*arguments: Any) -> Any:
-        output = guardrail.guardrail_function(*arguments)
-        return await output if inspect.isawaitable(output) else output
+        return await awaited(guardrail.guardrail_function(*arguments))
 
     async def check_once(*arguments: Any) -> Any:
         wrapper = arguments[0] if of_agent else arguments[0].context

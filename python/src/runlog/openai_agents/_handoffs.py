@@ -1,12 +1,12 @@
 """Handoffs as steps. Readers see a handoff as a tool call with its result."""
 
 import copy
-import inspect
 from collections.abc import Callable
 from typing import Any
 
 from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
 
+from .._runtime._calling import awaited
 from .._step import Attempt
 from .._steps._scopes import escape
 from ._discovery import targets_of
@@ -62,7 +62,6 @@ def _showing_results(display: Display, input_filter: Callable[[HandoffInputData]
 
     async def filtered(data: HandoffInputData) -> Any:
         await display.show_results(item.raw_item for item in data.new_items)
-        result = input_filter(data)
-        return await result if inspect.isawaitable(result) else result
+        return await awaited(input_filter(data))
 
     return filtered

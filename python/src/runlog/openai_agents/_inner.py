@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from agents import Agent, Model, ModelResponse, RunResult, RunState
+from agents import Agent, ModelResponse, RunResult, RunState
 from agents.items import TResponseStreamEvent
 from pydantic_core import to_json
 
@@ -23,7 +23,7 @@ from ._agents import Copies, config_of, original_of
 from ._answer import last_events, response_of
 from ._invocation import Invocation, current_caller
 from ._model import Ask, Proxy, Request, model_step
-from ._private import AgentRunner, get_default_agent_runner, set_default_agent_runner, set_last_agent
+from ._private import AgentRunner, sdk_runs, set_last_agent
 from ._session import DurableSession
 from ._stream import Stream
 
@@ -33,8 +33,8 @@ _CALLS_WITHOUT_STEPS = ("computer_call", "shell_call", "local_shell_call", "appl
 
 def watch_runner() -> None:
     """Makes the agents durable that tools run. All other calls of `Runner` stay as they are."""
-    if not isinstance(runner := get_default_agent_runner(), _Runner):
-        set_default_agent_runner(_Runner(runner))
+    if not isinstance(runner := sdk_runs.get_default_agent_runner(), _Runner):
+        sdk_runs.set_default_agent_runner(_Runner(runner))
 
 
 class _Runner(AgentRunner):
@@ -101,10 +101,6 @@ def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:
 
 
 class _InnerModel(Proxy):
-    def __init__(self, model: Model, invocation: Invocation) -> None:
-        super().__init__(model)
-        self._invocation = invocation
-
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         if self._invocation.caller.ended:
             return await super().get_response(*arguments, **options)

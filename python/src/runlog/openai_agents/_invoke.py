@@ -15,7 +15,7 @@ from .._conversation import LEFT_OUT, without_untrusted
 from .._events import needs_metadata
 from .._options import check_names, flag_of
 from .._run import Run
-from .._runtime._calling import uninterrupted
+from .._runtime._calling import awaited, uninterrupted
 from .._step import current_step
 from .._steps._execution import Execution
 from .._times import timeout_of
@@ -156,8 +156,7 @@ def _preparing_input(config: RunConfig, display: Display, late: LateMessages) ->
         display.note_model_call()
         await display.show_results(data.model_data.input)
         data.model_data.input = with_numbered_calls(await late.into(data.model_data.input, data.context))
-        result = given(data) if given else data.model_data
-        return await result if inspect.isawaitable(result) else result
+        return await awaited(given(data) if given else data.model_data)
 
     config.call_model_input_filter = prepare
     return config

@@ -4,6 +4,7 @@ from typing import Any
 
 from agents import InputGuardrail, InputGuardrailTripwireTriggered, RunContextWrapper
 
+from .._conversation import new_messages
 from .._events import Json
 from .._steps._wait_tasks import take_inbox
 from ._guardrails import durable_guardrails
@@ -29,7 +30,8 @@ class LateMessages:
         """Returns the SDK's input with all late messages. It raises if a guardrail rejects new ones."""
         new, self.waiting = input_items(self.waiting + await self._take()), []
         if new:
-            self.placed.append({"items": new, "after": input[-1] if input else None, "count": _count_of_last(input)})
+            last = input[-1] if input else None
+            self.placed.append({"items": new, "after": last, "count": input.count(last)})
         result = list(input)
         for placed in reversed(sorted(self.placed, key=lambda one: _place_of(one, input))):
             at = _place_of(placed, input)
@@ -47,17 +49,11 @@ class LateMessages:
                 raise InputGuardrailTripwireTriggered(checked)
 
     async def _take(self) -> list[Json]:
-        execution = self._invocation.execution
         if not self._steer:
             return []
-        sent = (message for input in await take_inbox(execution, "%steer") for message in input.get("messages") or ())
-        new = {one["id"]: one for one in sent if one.get("role") == "user" and one["id"] not in self._known}
-        self._known |= new.keys()  # a page can send all messages again
+        new = new_messages(await take_inbox(self._invocation.execution, "%steer"), self._known)
+        self._known |= new.keys()
         return [*new.values()]
-
-
-def _count_of_last(input: list[Any]) -> int:
-    return input.count(input[-1]) if input else 0
 
 
 def _place_of(placed: Json, input: list[Any]) -> int:

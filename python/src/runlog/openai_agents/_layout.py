@@ -121,9 +121,8 @@ async def _read_records(nodes: Nodes, run_id: str, thread_id: str) -> list[Json]
     for offset, _, _, record in read.own:
         if count := record.get("emitted"):
             events = [event async for _, event in read_events(nodes, run_id, offset - count, live=False)]
-            records.append(with_content({"event": record, "events": events}))
-        else:
-            records.append(record)
+            record = with_content({"event": record, "events": events})
+        records.append(record)
     return records
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
+from operator import attrgetter
 from typing import Any
 
 from agents import Model, ModelResponse
@@ -54,18 +55,16 @@ async def model_step(invocation: Invocation, model: Model, request: Request, ask
         if not record.keys() & {"tookMs", "retried"} and (value := record.get("value")) and value["usage"]:
             execution.note({"usage": usage_of_model(value["model"], value["usage"])})
 
-    async def answer() -> Json:
+    async def answer() -> Any:
         while True:
             try:
-                value: Json = await perform(execution, name, call, Options(backoff=backoff, recall=recall))
+                return await perform(execution, name, call, Options(backoff=backoff, recall=recall))
             except StepFailed as failure:
                 # After the failure of an earlier host, the call is made again, unless that host went another way.
                 if made or not execution.scopes.is_next(name):
                     raise for_the_sdk(failure) from None
-            else:
-                return value
 
-    value = await in_loop(execution.hold.loop, answer())
+    value: Json = await in_loop(execution.hold.loop, answer())
     invocation.calls = [item for item in response_of(value).output if item.type == "function_call"]
     return value
 
@@ -90,8 +89,8 @@ def _members_of(model: Model, request: Request) -> Json:
 class Proxy(Model):
     """Passes all calls on to another model."""
 
-    def __init__(self, original: Model) -> None:
-        self.original = original
+    def __init__(self, original: Model, invocation: Invocation) -> None:
+        self.original, self._invocation = original, invocation
 
     def __getattr__(self, name: str) -> Any:
         """The SDK asks models for abilities that are not part of the interface."""
@@ -104,12 +103,8 @@ class Proxy(Model):
         return self.original.stream_response(*arguments, **options)
 
 
-def _passing_on(name: str) -> Any:
-    return property(lambda proxy: getattr(proxy.original, name))
-
-
 for _name in MODEL_HOOKS:
-    setattr(Proxy, _name, _passing_on(_name))
+    setattr(Proxy, _name, property(attrgetter(f"original.{_name}")))
 
 
 class DurableModel(Proxy):
@@ -117,8 +112,8 @@ class DurableModel(Proxy):
 
     def __init__(self, model: Model, invocation: Invocation, display: Display, outer: Step | None) -> None:
         """`outer` is the step in which `invoke` was called."""
-        super().__init__(model)
-        self._invocation, self._display, self._outer = invocation, display, outer
+        super().__init__(model, invocation)
+        self._display, self._outer = display, outer
 
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         if current_step() is not self._outer:  # a step uses the model of the agent's copy

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Callable
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
-from agents import Agent, FunctionTool, Handoff, RunContextWrapper, RunResult, RunState, Usage, function_tool
+from agents import Agent, FunctionTool, Handoff, RunResult, RunState, Usage, function_tool
 
 from .._frameworks import Framework
 
@@ -38,36 +38,27 @@ SDK.require(
 )
 SDK.require_in(function_tool(lambda: None, name_override="probe"), "FunctionTool", "on_invoke_tool._invoke_tool_impl")
 
-_runs = SDK.require("agents.run", "AgentRunner", "get_default_agent_runner", "set_default_agent_runner")
-get_default_agent_runner, set_default_agent_runner = _runs.get_default_agent_runner, _runs.set_default_agent_runner
+sdk_runs = SDK.require("agents.run", "AgentRunner", "get_default_agent_runner", "set_default_agent_runner")
 if TYPE_CHECKING:
     from agents.run import AgentRunner as AgentRunner
 else:
-    AgentRunner = _runs.AgentRunner
+    AgentRunner = sdk_runs.AgentRunner
 
-_tools = SDK.require(
+sdk_tools = SDK.require(
     "agents.tool",
     "default_tool_timeout_error_message",
     "invoke_function_tool",
     "resolve_function_tool_failure_error_function",
     "set_function_tool_failure_error_function",
 )
-default_tool_timeout_error_message = _tools.default_tool_timeout_error_message
-invoke_function_tool = _tools.invoke_function_tool
-failure_function_of = _tools.resolve_function_tool_failure_error_function
-set_failure_function = _tools.set_function_tool_failure_error_function
 
-_inner_results = SDK.require(
+tool_state = SDK.require(
     "agents.agent_tool_state",
     "drop_agent_tool_run_result",
     "get_agent_tool_state_scope",
     "peek_agent_tool_run_result",
     "record_agent_tool_run_result",
 )
-drop_agent_tool_run_result = _inner_results.drop_agent_tool_run_result
-get_agent_tool_state_scope = _inner_results.get_agent_tool_state_scope
-peek_agent_tool_run_result = _inner_results.peek_agent_tool_run_result
-record_agent_tool_run_result = _inner_results.record_agent_tool_run_result
 
 FAKE_RESPONSES_ID: str = SDK.require("agents.models.fake_id", "FAKE_RESPONSES_ID").FAKE_RESPONSES_ID
 
@@ -135,7 +126,7 @@ def inner_results(state: RunState[Any]) -> dict[str, Any]:
     """Returns what the SDK keeps for each call in the last answer of a state: the result of an agent, or None."""
     answer, scope = state._last_processed_response, state._agent_tool_state_scope_id
     calls = [run.tool_call for run in answer.functions] if answer else []
-    return {call.call_id: peek_agent_tool_run_result(call, scope_id=scope) for call in calls}
+    return {call.call_id: tool_state.peek_agent_tool_run_result(call, scope_id=scope) for call in calls}
 
 
 def original_input(state: RunState[Any]) -> Any:
@@ -145,9 +136,8 @@ def original_input(state: RunState[Any]) -> Any:
 
 def set_usage(state: RunState[Any], usage: Usage) -> None:
     """Makes a state count its tokens in another object."""
-    context: RunContextWrapper[Any] | None = state._context
-    assert context is not None
-    context.usage = usage
+    assert state._context is not None
+    state._context.usage = usage
 
 
 chunk_reader: ContextVar[Callable[[Any], None] | None] = ContextVar("runlog_chunk_reader", default=None)

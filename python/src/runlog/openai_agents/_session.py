@@ -1,10 +1,10 @@
 """The session of an inner agent. A new host reads the same history, and adds nothing twice."""
 
-import inspect
 from typing import Any
 
 from pydantic_core import to_jsonable_python
 
+from .._runtime._calling import awaited
 from .._step import Attempt
 from ._invocation import Invocation
 
@@ -31,8 +31,7 @@ class DurableSession:
             async def work(attempt: Attempt) -> Any:
                 if name == "add_items" and attempt.step.attempt > 1 and await self._ends_with(*arguments):
                     return None
-                result = method(*arguments, **options)
-                return to_jsonable_python(await result if inspect.isawaitable(result) else result)
+                return to_jsonable_python(await awaited(method(*arguments, **options)))
 
             return await self._invocation.step(f"session:{name}", work, repeat=name != "pop_item")
 

@@ -1,7 +1,6 @@
 """Calls of function tools as steps. The SDK also makes function tools of the tools of MCP servers."""
 
 import copy
-import inspect
 from typing import Any
 
 from agents import FunctionTool, Usage
@@ -10,6 +9,7 @@ from agents.tool_context import ToolContext
 
 from .._errors import STEP_TIMEOUT, Exited, StepFailed, StepInterrupted
 from .._events import INTERRUPTED, TIMED_OUT, Json
+from .._runtime._calling import awaited
 from .._runtime._exits import contained
 from .._step import Attempt
 from .._steps._scopes import escape
@@ -18,18 +18,7 @@ from ._guardrails import durable_guardrails
 from ._invocation import Invocation
 from ._layout import METADATA
 from ._outputs import HELD, decoded, encoded, for_the_model, has_parts, storable
-from ._private import (
-    agent_of_tool,
-    default_tool_timeout_error_message,
-    drop_agent_tool_run_result,
-    failure_function_of,
-    get_agent_tool_state_scope,
-    invoke_function_tool,
-    peek_agent_tool_run_result,
-    record_agent_tool_run_result,
-    set_failure_function,
-    set_usage,
-)
+from ._private import agent_of_tool, sdk_tools, set_usage, tool_state
 from ._state import Paused, dump_state, load_state
 
 _INNER_USAGE = "innerUsage"  # the `usage` of a record counts for the run, and the inner steps have these tokens already
@@ -42,7 +31,7 @@ def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
     async def invoke(context: ToolContext[Any], arguments: str) -> Any:
         context.agent, context.run_config = invocation.agent, invocation.config  # the tool gets the user's objects
         if invocation.caller.ended:
-            return await invoke_function_tool(function_tool=tool, context=context, arguments=arguments)
+            return await sdk_tools.invoke_function_tool(function_tool=tool, context=context, arguments=arguments)
         return await _Call(invocation, tool, context, arguments).perform()
 
     durable = copy.copy(tool)
@@ -64,7 +53,7 @@ class _Call:
     def __init__(self, invocation: Invocation, tool: FunctionTool, context: ToolContext[Any], arguments: str) -> None:
         self._invocation, self._tool, self._context, self._arguments = invocation, tool, context, arguments
         self._id = invocation.id_of_step(context.tool_call_id)
-        self._scope = get_agent_tool_state_scope(context)
+        self._scope = tool_state.get_agent_tool_state_scope(context)
         self._outputs: list[Any] = []  # has the output if the tool has run on this host
         self._record: Json = {}
 
@@ -141,18 +130,18 @@ class _Call:
     async def _invoke(self, tool: FunctionTool) -> Any:
         """The SDK gives the model the exceptions of a tool, but not its SystemExit."""
         context = self._context
+        work = sdk_tools.invoke_function_tool(function_tool=tool, context=context, arguments=self._arguments)
         try:
-            return await contained(invoke_function_tool(function_tool=tool, context=context, arguments=self._arguments))
+            return await contained(work)
         except Exited as error:
-            if not (describe := failure_function_of(tool)):
+            if not (describe := sdk_tools.resolve_function_tool_failure_error_function(tool)):
                 raise
-            text = describe(context, error)
-            return await text if inspect.isawaitable(text) else text
+            return await awaited(describe(context, error))
 
     def _paused_agent(self) -> Any:
         """Returns the result of the agent that is this tool, if it waits for approvals."""
         call = self._context.tool_call
-        result = peek_agent_tool_run_result(call, scope_id=self._scope) if call else None
+        result = tool_state.peek_agent_tool_run_result(call, scope_id=self._scope) if call else None
         return result if result and result.interruptions else None
 
     def _may_be_replaced(self) -> bool:
@@ -164,10 +153,10 @@ class _Call:
         context = self._context
         _with_added(context.usage, outcome.get(_INNER_USAGE) or outcome.get("usage", []))
         if context.tool_call:
-            drop_agent_tool_run_result(context.tool_call, scope_id=self._scope)
+            tool_state.drop_agent_tool_run_result(context.tool_call, scope_id=self._scope)
             if "paused" in outcome:
                 paused: Any = Paused(await load_state(outcome["paused"], agent_of_tool(self._tool), context.context))
-                record_agent_tool_run_result(context.tool_call, paused, scope_id=self._scope)
+                tool_state.record_agent_tool_run_result(context.tool_call, paused, scope_id=self._scope)
         # The code around the agent reads the object. The model must get the same as before, even if it has an address.
         output = decoded(outcome, outcome["output"])
         return output if for_the_model(output) == for_the_model(outcome["output"]) else outcome["output"]
@@ -190,10 +179,12 @@ def _marking_failures(tool: FunctionTool, attempt: Attempt) -> FunctionTool:
         return mark
 
     def describe_timeout(_context: Any, _error: Exception) -> Any:
-        return default_tool_timeout_error_message(tool_name=tool.name, timeout_seconds=tool.timeout_seconds or 0)
+        return sdk_tools.default_tool_timeout_error_message(
+            tool_name=tool.name, timeout_seconds=tool.timeout_seconds or 0
+        )
 
     copied = copy.copy(tool)
     copied.timeout_error_function = marking(tool.timeout_error_function or describe_timeout)
-    if describe_failure := failure_function_of(tool):
-        set_failure_function(copied, marking(describe_failure))
+    if describe_failure := sdk_tools.resolve_function_tool_failure_error_function(tool):
+        sdk_tools.set_function_tool_failure_error_function(copied, marking(describe_failure))
     return copied

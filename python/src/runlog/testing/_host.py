@@ -149,7 +149,7 @@ class RunProbe(Probe):
             raise asyncio.CancelledError
 
     def _tell(self, moment: Moment, part: str, line: str = "") -> None:
-        if not self.hold.stopped.done():
+        if not self.hold.has_stopped:
             self._host.reach(Point(moment, part, self._child, line))
 
     def _look_for_sets(self, task: asyncio.Task[Any], step: str) -> None:

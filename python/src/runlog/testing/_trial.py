@@ -2,7 +2,6 @@
 
 import asyncio
 import copy
-import inspect
 import math
 import time
 import uuid
@@ -15,6 +14,7 @@ from .._client import Client
 from .._errors import describe
 from .._events import Json
 from .._run import Agent, Run, declared
+from .._runtime._calling import awaited
 from .._runtime._threads import context_of_caller
 from .._typed import AnyAgent, name_of_agent
 from ._effects import Effect, Effects
@@ -40,7 +40,7 @@ class Subject:
 class Trial:
     """Has one host, and a second one if the first dies."""
 
-    def __init__(self, log: Client, subject: Subject, dies_at: Callable[[Point], bool] = lambda _: False) -> None:
+    def __init__(self, log: Client, subject: Subject, dies_at: Callable[[Point], bool]) -> None:
         self.log, self.prefix = log, f"{uuid.uuid4().hex[:12]}:"
         self.thread_id = f"{self.prefix}thread"
         self.hosts: list[Host] = []
@@ -113,7 +113,7 @@ class Trial:
             return None
         await asyncio.gather(*(waits.refresh() for waits in held.values()), return_exceptions=True)
         self._changes_at_look = changes
-        timeouts = [run["timeoutAt"] / 1000 - time.time() - skipped for run in self.runs if self._can_time_out(run)]
+        timeouts = [run["timeoutAt"] / 1000 - time.time() - skipped for run in open if "timeoutAt" in run]
         return min([math.inf, *timeouts, *(w.seconds_left for w in held.values())]) if self.still_rests else None
 
     def obstacle(self) -> str | None:
@@ -143,16 +143,12 @@ class Trial:
 
     def _host_rests(self) -> bool:
         return all(
-            probe.execution.waits.rests and probe.execution.writer.is_idle and not probe.hold.stopped.done()
+            probe.execution.waits.rests and probe.execution.writer.is_idle and not probe.hold.has_stopped
             for probe in self._held()
         )
 
     def _gets_host(self, run: Json) -> bool:
         return run.get("agent") in self.agents and _wait_of(run) not in ("thread", "caller", "limit")
-
-    @staticmethod
-    def _can_time_out(run: Json) -> bool:
-        return not run["ended"] and "timeoutAt" in run
 
     def _reached(self, point: Point) -> bool:
         self._changes += 1
@@ -169,8 +165,7 @@ class Trial:
             effects.add(caller, name, key)
 
         try:
-            agent = self._subject.create(effect)
-            agent = await agent if inspect.isawaitable(agent) else agent
+            agent = await awaited(self._subject.create(effect))
         except Exception as error:
             raise TypeError(f"{_USAGE}, but it has raised {describe(error)}") from error
         if not callable(agent):
@@ -201,8 +196,7 @@ class Trial:
             resume = []
             async for asked in self.log.interrupts(thread_id=run["threadId"]):
                 if asked["runId"] == run["runId"]:
-                    payload = answer(asked | asked["interrupt"])
-                    payload = await payload if inspect.isawaitable(payload) else payload
+                    payload = await awaited(answer(asked | asked["interrupt"]))
                     resume.append({"interruptId": asked["interruptId"], "status": "resolved", "payload": payload})
             if resume:
                 await self._ask({"resume": resume}, run["threadId"], run.get("agent"))
