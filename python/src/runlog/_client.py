@@ -14,7 +14,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
 
 from ._answers import FixedValues, Grant, History, RunInfo, ThreadInfo
-from ._asking import Asking, Limit, OnBusy, Priority, checked_limit, checked_priority, start_time
+from ._asking import Limit, OnBusy, Priority, checked_limit, checked_priority, start_time
 from ._check import Checked, check
 from ._cluster._access import read_access
 from ._cluster._following import follow_thread
@@ -328,7 +328,7 @@ class Client:
         """
         if not within >= 0:
             raise ValueError(f"within must be 0 or more seconds, not {within}")
-        await self._session.drain(within)
+        await self._session.stop(lambda leases: leases.drain(within))
 
     @overload
     async def ask(
@@ -384,7 +384,7 @@ class Client:
         keeps = self._keep_waiting if keep_waiting is None else flag_of(keep_waiting, "keep_waiting")
         members |= {"keepWaiting": keeps or None, "startAt": start_time(start_at)}
         members |= {"runId": await self._new_run_id(thread_id, key) if run_id is None else run_id}
-        return typed_id(self._tenant.in_program(await self._asking.ask(self._tenant.sent(members), key)), agent)
+        return typed_id(self._tenant.in_program(await self._session.asking.ask(self._tenant.sent(members), key)), agent)
 
     @overload
     async def retry(self, run_id: RunId[Result], *, force: bool = False) -> RunId[Result]: ...
@@ -397,7 +397,7 @@ class Client:
         RunlogError with the code `not_retryable`. It does the same if a later step or a deferred child may have undone
         earlier work, unless `force` is set.
         """
-        retry_id = await self._asking.retry(self._tenant.in_cluster(run_id), force=flag_of(force, "force"))
+        retry_id = await self._session.asking.retry(self._tenant.in_cluster(run_id), force=flag_of(force, "force"))
         return typed_id(self._tenant.in_program(retry_id), run_id.agent if isinstance(run_id, RunId) else None)
 
     @overload
@@ -688,7 +688,7 @@ class Client:
 
     async def _new_run_id(self, thread_id: str | None, key: str | None) -> str | None:
         """Only a secure cluster gives a run the tenant of its thread. There, a ticket for a thread may name no run."""
-        if not self._tenant.prefix or (thread_id is not None and not await self._asking.is_open()):
+        if not self._tenant.prefix or (thread_id is not None and not await self._session.asking.is_open()):
             return None
         return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{thread_id or ''} {key}") if key else uuid.uuid4())
 
@@ -750,10 +750,6 @@ class Client:
     @property
     def _levels(self) -> Levels:
         return self._session.levels
-
-    @property
-    def _asking(self) -> Asking:
-        return self._session.asking
 
 
 def _run_members(

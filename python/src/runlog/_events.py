@@ -41,10 +41,9 @@ def step_record(members: Json) -> Json:
 def call_events(message_id: str, call_id: str, name: str, arguments: Json | str, metadata: Json | None) -> list[Json]:
     """Returns the events of a complete tool call."""
     start = {"type": "TOOL_CALL_START", "toolCallId": call_id, "toolCallName": name, "parentMessageId": message_id}
-    delta = (arguments or "{}") if isinstance(arguments, str) else to_text(arguments)
     return [
         with_metadata(start, metadata),
-        {"type": "TOOL_CALL_ARGS", "toolCallId": call_id, "delta": delta},
+        {"type": "TOOL_CALL_ARGS", "toolCallId": call_id, "delta": as_text(arguments) or "{}"},
         {"type": "TOOL_CALL_END", "toolCallId": call_id},
     ]
 
@@ -80,3 +79,17 @@ def object_in(holder: Json, name: str) -> Json:
 def dicts_in(*lists: object) -> list[Json]:
     """Returns the objects in those arguments that are lists."""
     return [one for items in lists if isinstance(items, list | tuple) for one in items if isinstance(one, dict)]
+
+
+def parse_object(text: str | bytes) -> Json | None:
+    """Returns None unless a text is a JSON object."""
+    try:
+        value = json.loads(text)
+    except ValueError:
+        return None
+    return value if isinstance(value, dict) else None
+
+
+def as_text(value: Any) -> str:
+    """Returns a text as it is, and any other value as JSON."""
+    return value if isinstance(value, str) else to_text(value)

@@ -59,6 +59,12 @@ class _Attempts(TypedDict, total=False):
     timeout: float | timedelta | None
 
 
+class _CallOptions(TypedDict, total=False):
+    limit: Limit | None
+    timeout: float | timedelta | None
+    metadata: dict[str, Any] | None
+
+
 @with_checked_methods
 class Run(Generic[RunInput]):
     """The argument of an agent. That of a TypedAgent is a `Run[Input]`.
@@ -97,13 +103,13 @@ class Run(Generic[RunInput]):
         self._declared: AnyAgent | None = None
         hold, in_program = execution.hold, self._tenant.in_program
         self.run_id, self.thread_id, self.epoch = in_program(hold.run_id), in_program(hold.thread_id), hold.epoch
-        self.agent, self.metadata = hold.agent, hold.metadata or {}
+        self.agent, self.metadata = hold.run.get("agent") or None, hold.metadata or {}
         self.taken_over = hold.epoch > 1 + execution.journal.releases_to_wait
         self._input: Json = (execution.journal.started or {}).get("input") or {}
         self.messages = execution.branch["messages"]
-        self.created_by, self.retry_of = hold.created_by, in_program(hold.retry_of)
-        self.caller_run_id, self.caller_status = in_program(hold.caller_run_id), hold.caller_status
-        ms = hold.scheduled_at
+        self.created_by, self.retry_of = hold.created_by, in_program(hold.run.get("retryOf"))
+        self.caller_run_id, self.caller_status = in_program(hold.run.get("callerRunId")), hold.run.get("callerStatus")
+        ms = hold.run.get("scheduledAt")
         self.scheduled_at = None if ms is None else datetime.fromtimestamp(ms / 1000, timezone.utc)
 
     @functools.cached_property
@@ -198,7 +204,7 @@ class Run(Generic[RunInput]):
         seconds, the host releases it and cancels the agent. Any host calls the agent again when the wait is over.
         """
         until = end_of(time, self._execution.hold.clock)
-        await self._on_host(self._perform(lambda: SleepTask(self._execution, escape(name), until)))
+        await self._on_host(self._wait(SleepTask, name, until))
 
     async def inbox(
         self, name: str, *, wait: float | timedelta = 0.0, keep_listening: bool = False
@@ -226,25 +232,11 @@ class Run(Generic[RunInput]):
 
     @overload
     async def call(
-        self,
-        name: str,
-        input: Input,
-        *,
-        agent: TypedAgent[Input, Result],
-        limit: Limit | None = None,
-        timeout: float | timedelta | None = None,
-        metadata: dict[str, Any] | None = None,
+        self, name: str, input: Input, *, agent: TypedAgent[Input, Result], **options: "Unpack[_CallOptions]"
     ) -> Result: ...
     @overload
     async def call(
-        self,
-        name: str,
-        input: dict[str, Any],
-        *,
-        agent: str | None = None,
-        limit: Limit | None = None,
-        timeout: float | timedelta | None = None,
-        metadata: dict[str, Any] | None = None,
+        self, name: str, input: dict[str, Any], *, agent: str | None = None, **options: "Unpack[_CallOptions]"
     ) -> Any: ...
     async def call(
         self,
@@ -263,7 +255,7 @@ class Run(Generic[RunInput]):
         code `step_timeout`.
         """
         members = _child(input, agent, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout), metadata=metadata)
-        returned = await self._on_host(self._perform(lambda: CallTask(self._execution, escape(name), members)))
+        returned = await self._on_host(self._wait(CallTask, name, members))
         return read_returned(returned, agent)
 
     @overload
@@ -303,7 +295,7 @@ class Run(Generic[RunInput]):
         if on is not None and (isinstance(on, str) or not on or any(one not in get_args(EndStatus) for one in on)):
             raise ValueError(f"on must be a list with some of the statuses {get_args(EndStatus)}, not {on!r}")
         members = _child(input, agent, limit=checked_limit(limit), defer={} if on is None else {"on": sorted({*on})})
-        await self._on_host(self._perform(lambda: CallTask(self._execution, escape(name), members)))
+        await self._on_host(self._wait(CallTask, name, members))
 
     async def changed(self, name: str) -> bool:
         """Returns whether this run takes the new path at a place where the agent's steps have changed.
@@ -371,9 +363,9 @@ class Run(Generic[RunInput]):
             raise refusal
         return await in_loop(loop, work)
 
-    async def _perform(self, task: Callable[[], Task]) -> Any:
+    async def _wait(self, task: Callable[[Execution, str, T], Task], name: str, what: T) -> Any:
         """A task gets its name when it is made, so that must happen in the host's event loop."""
-        return await task().run()
+        return await task(self._execution, escape(name), what).run()
 
 
 def declared(fn: "Agent", agent: AnyAgent | None) -> "Agent":

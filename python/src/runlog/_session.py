@@ -41,14 +41,13 @@ class Settings:
 class Session:
     """What a client has in one process, or in one invocation of a handler."""
 
-    def __init__(self, settings: Settings, *, is_invocation: bool = False) -> None:
+    def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.nodes = Nodes(settings.urls, settings.access, settings.headers)
         self.appends = Appends(self.nodes)
         self.levels = Levels(self.nodes)
         self.asking = Asking(self.nodes, self.levels)
         self.leases = Leases(self.nodes, settings.lease, settings.takeover, settings.holder)
-        self.leases.is_invocation = is_invocation
         self.skips = Skips(self.nodes)
         self.wakes = Wakes()
         self.producer_epochs = itertools.count(1)
@@ -81,39 +80,29 @@ class Session:
         """Yields a session for the caller's event loop, whose drain affects no other one. Nothing of it stays open."""
         if self._is_stopped:
             raise RunlogError("closed", "the client was drained or closed")
-        invocation = Session(self.settings, is_invocation=True)
-        _follow(invocation.nodes, self.nodes)
+        invocation = Session(self.settings)
+        invocation.leases.is_invocation = True
+        invocation.nodes.follow(self.nodes)  # so each invocation need not find out which nodes are silent
         self._invocations[invocation] = asyncio.get_running_loop()
         try:
             yield invocation
         finally:
             del self._invocations[invocation]
-            _follow(self.nodes, invocation.nodes)
+            self.nodes.follow(invocation.nodes)
             await invocation.close()
-
-    async def drain(self, within: float) -> None:
-        """Drains the runs of this session and of its invocations."""
-        await self._stop(lambda leases: leases.drain(within))
 
     async def close(self) -> None:
         """Releases all runs, and closes the connections."""
         try:
-            await self._stop(Leases.close)
+            await self.stop(Leases.close)
         finally:
             await self.appends.close()
             await self.nodes.close()
 
-    async def _stop(self, stop: Callable[[Leases], Coroutine[None, None, None]]) -> None:
-
+    async def stop(self, stop: Callable[[Leases], Coroutine[None, None, None]]) -> None:
+        """Drains or closes the leases of this session and of its invocations."""
         self._is_stopped = True
         tasks = [asyncio.create_task(in_loop(loop, stop(one.leases))) for one, loop in [*self._invocations.items()]]
         await stop(self.leases)
         if tasks:
             await asyncio.wait(tasks)  # the end of an invocation's event loop cancels its task
-
-
-def _follow(nodes: Nodes, leader: Nodes) -> None:
-    """Moves to the node that another session uses, so that each invocation need not find out which ones are silent."""
-    for _ in range(nodes.count):
-        if nodes.current != leader.current:
-            nodes.leave(nodes.current)

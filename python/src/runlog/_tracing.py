@@ -35,7 +35,7 @@ class Spans:
 
     def of_run(self) -> AbstractContextManager[None]:
         """Returns what makes the span of the run the current one."""
-        return self._inside(self._run_id) if self._parent else nullcontext()
+        return self._inside(self._run_id)
 
     def of_attempt(self, step: str) -> AbstractContextManager[None]:
         """Does the same for the next attempt of a step."""

@@ -20,9 +20,9 @@ import httpx
 import pydantic
 import pytest
 
-from runlog._context import Unstorable
 from runlog._context._changes import apply_changes, changes_between
 from runlog._context._snapshot import snapshot
+from runlog._context._values import Unstorable
 
 
 class Size(enum.Enum):

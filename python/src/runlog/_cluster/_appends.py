@@ -4,7 +4,7 @@ import asyncio
 import json
 import math
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
@@ -94,17 +94,15 @@ class Appends:
         if fits and not was_shared and time.monotonic() >= self._alone_until:
             if len(self._requests) < _MAX_REQUESTS:
                 counted = self._count()
-            elif answer := await self._share(line_members(run_id, head, events)):
-                return answer
             else:
+                self._waiting.append(waiting := _Waiting(line_members(run_id, head, events), asyncio.Future()))
+                if answer := await waiting.answer:
+                    return answer
                 was_shared = True
         send = partial(self._nodes.send, "POST", path, patience=patience, extra=extra)
 
-        def post(body: bytes, headers: Mapping[str, object]) -> Awaitable[Json]:
-            return send(body, headers=headers)
-
         try:
-            look_up = partial(look_up_append, post, headers, on_fence)
+            look_up = partial(look_up_append, send, headers, on_fence)
             return await send(events, headers=headers, look_up=look_up, is_unknown=was_shared)
         finally:
             if counted:
@@ -126,10 +124,6 @@ class Appends:
         for sender in self._senders:
             sender.cancel()
         await asyncio.gather(*self._senders, return_exceptions=True)
-
-    def _share(self, members: bytes) -> asyncio.Future[Json | None]:
-        self._waiting.append(append := _Waiting(members, asyncio.get_running_loop().create_future()))
-        return append.answer
 
     def _count(self) -> asyncio.Future[None]:
         """Counts a request until the result is cancelled, or the request is slow."""

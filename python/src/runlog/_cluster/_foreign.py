@@ -1,11 +1,10 @@
 """Tells the answers of runlog from those of a proxy or a login page, which never say what has happened to a request."""
 
-import json
 import re
 from http import HTTPStatus
 
 from .._errors import RunlogError
-from .._events import Json
+from .._events import Json, parse_object
 from ._http import Answer
 
 _MEMBERS = {
@@ -52,24 +51,16 @@ def json_of(method: str, path: str, answer: Answer, body: bytes) -> Json | None:
     wanted = _MEMBERS.get(route)
     if answer.status == HTTPStatus.NO_CONTENT:
         return {} if wanted is None or method == "DELETE" or route in _WITHOUT_CONTENT else None
-    value = _object_of(body)
+    value = parse_object(body)
     return value if value is None or wanted is None or any(name in value for name in wanted) else None
 
 
 def problem_of(answer: Answer, body: bytes) -> RunlogError:
     """Returns the error for an answer that is not the expected one. A foreign answer has the code `unreachable`."""
-    problem = _object_of(body) or {}
+    problem = parse_object(body) or {}
     if str(problem.get("type")).startswith("urn:runlog:problem:") and isinstance(problem.get("code"), str):
         return RunlogError(problem["code"], problem.get("detail") or problem.get("title", ""), problem)
     location = answer.header(b"location").partition("?")[0]
     text = f"redirect to {location}" if location else " ".join(body[:2000].decode(errors="replace").split())[:200]
     detail = f"the answer of {answer.node} is not from a runlog node: {answer.status} {text}"
     return RunlogError("unreachable", detail.strip())
-
-
-def _object_of(body: bytes) -> Json | None:
-    try:
-        value = json.loads(body)
-    except ValueError:
-        return None
-    return value if isinstance(value, dict) else None

@@ -28,7 +28,7 @@ class Levels:
     async def require(self, level: int, what: str) -> None:
         """Raises RunlogError with the code `upgrade_pending` unless the cluster has a level."""
         deadline = time.monotonic() + _UPGRADE_TIME
-        while self._known < level and await self._read() < level:
+        while not await self.has(level):
             if time.monotonic() >= deadline:
                 raise RunlogError("upgrade_pending", f"a node has an older version that would ignore {what}")
             self._nodes.leave(self._nodes.current)
@@ -36,14 +36,11 @@ class Levels:
 
     async def has(self, level: int) -> bool:
         """Returns whether the cluster has a level now."""
-        return self._known >= level or await self._read() >= level
-
-    async def _read(self) -> int:
-        try:
-            level = int((await self._nodes.read("/v1/access")).get("level") or 0)
-        except RunlogError as error:
-            if error.code != "not_found":
-                raise
-            level = 0  # a node from before access control
-        self._known = max(self._known, level)
-        return self._known
+        if self._known < level:
+            try:
+                access = await self._nodes.read("/v1/access")
+                self._known = max(self._known, int(access.get("level") or 0))
+            except RunlogError as error:
+                if error.code != "not_found":  # that is a node from before access control
+                    raise
+        return self._known >= level

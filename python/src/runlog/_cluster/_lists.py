@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Mapping
 from datetime import datetime
 from typing import NamedTuple
 
-from .._events import Json, to_text
+from .._events import Json, as_text
 from ._levels import DAILY_WORK, Levels
 from ._nodes import POLL_TIME, Nodes
 
@@ -29,7 +29,7 @@ async def query_of(filter: Filter, levels: Levels) -> Json:
     for name, value in (filter.metadata or {}).items():
         if not isinstance(value, str | int | float):
             raise TypeError(f"the filter for {name!r} must be a str, a number or a bool, not {type(value).__name__}")
-        query[f"metadata.{name}"] = value if isinstance(value, str) else to_text(value)
+        query[f"metadata.{name}"] = as_text(value)
     if query:
         await levels.require(DAILY_WORK, f"the filter {', '.join(query)}")
     return query

@@ -1,7 +1,6 @@
 """Requests to the nodes of a cluster, with retries."""
 
 import asyncio
-import itertools
 import logging
 import math
 import random
@@ -73,7 +72,7 @@ class Nodes:
         self._urls = [_base_of(url) for url in urls]
         if not self._urls:
             raise ValueError("give the address of at least one node, for example http://127.0.0.1:4437")
-        self._at = 0
+        self.count, self._at = len(self._urls), 0
         headers = {"Content-Type": "application/json", "User-Agent": "runlog-python", **access.headers()}
         self._headers, self._own_headers = _encoded(headers), {} if own_headers is None else own_headers
         self._trust, self._has_proxy = access.trust(), needs_proxy(self._urls)
@@ -81,11 +80,6 @@ class Nodes:
         self._closed = False
         self._reached = False  # whether runlog has ever answered
         self._served_since, self._served_last = 0.0, -math.inf  # of successes without a long pause between them
-
-    @property
-    def count(self) -> int:
-        """The number of nodes."""
-        return len(self._urls)
 
     @property
     def current(self) -> str:
@@ -96,7 +90,11 @@ class Nodes:
         """Sends further requests to another node, unless this has happened already."""
         at = self._at
         if self._urls[at] == url:
-            self._at = (at + 1) % len(self._urls)
+            self._at = (at + 1) % self.count
+
+    def follow(self, other: "Nodes") -> None:
+        """Moves to the node that a client with the same addresses uses."""
+        self._at = other._at
 
     def blocking_client(self) -> httpx.Client:
         """Returns a new HTTP client with the same settings, for use in a thread."""
@@ -142,8 +140,9 @@ class Nodes:
         encoded = _encoded({"Accept": "application/json", **(headers or {})})
         deadline, pages = time.monotonic() + patience, Pages()
         late = _LATE_TIME if wait and patience == math.inf else _ANSWER_TIME
-        short = self._short_attempts(path)
-        for failures in itertools.count(1):
+        short, failures = self._short_attempts(path), 0
+        while True:
+            failures += 1
             url, silence = self.current, _silence(len(content), wait + (min(late, _SHORT_TIME) if short else late))
             try:
                 answer, data = await self._fetch(Request(method, url, path, encoded, content, silence, moves=wait > 0))
@@ -176,7 +175,6 @@ class Nodes:
                 if time.monotonic() >= deadline + extra() or failure.code == "archive_damaged":  # no wait repairs it
                     raise failure
                 await self._pause(failures - self.count, failure)
-        raise AssertionError("the loop has no end")
 
     async def when_upgraded(self, request: Callable[[], Awaitable[T]], warning: str) -> T:
         """Repeats a request until a node knows it."""

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .._errors import RunlogError
-from .._events import Json
+from .._events import Json, object_in
 from ._nodes import POLL_TIME, Nodes, run_path, thread_path
 
 _AFTER_NOTHING = 0.2  # an old node does not wait for the end of a run
@@ -143,5 +143,4 @@ async def read_thread_step_records(nodes: Nodes, thread_id: str) -> AsyncIterato
 
 def members_of(stored: Json) -> Json:
     """Returns the content of a step record. It is empty if the record has a form that this package does not know."""
-    members = stored["event"].get("event")
-    return members if isinstance(members, dict) else {}
+    return object_in(stored["event"], "event")

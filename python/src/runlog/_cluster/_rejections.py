@@ -40,7 +40,7 @@ async def settle(rejection: RunlogError, is_unknown: bool, look_up: LookUp | Non
 
 
 async def look_up_append(
-    post: Callable[[bytes, Mapping[str, object]], Awaitable[Json]],
+    post: Callable[..., Awaitable[Json]],
     headers: Mapping[str, object],
     on_fence: Callable[[], None] | None,
     rejection: RunlogError,
@@ -54,7 +54,7 @@ async def look_up_append(
 
     async def ask(headers: Mapping[str, object], *, writes: bool = False) -> Json:
         try:
-            return await post(_FENCE, headers if writes else {**headers, "Expected-Offset": _NO_TAIL})
+            return await post(_FENCE, headers=headers if writes else {**headers, "Expected-Offset": _NO_TAIL})
         except RunlogError as error:
             if error.code == "invalid_event":  # nothing can come before RUN_STARTED
                 raise _unknown(rejection) from error

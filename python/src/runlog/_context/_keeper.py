@@ -46,9 +46,7 @@ class Keeper:
         try:
             self._apply(stored)
         except Exception as error:
-            reason = str(error) if isinstance(error, Unstorable) else "it does not fit the context of this host"
-            detail = f"The tool {stored.get('tool')} has changed the context, and this host cannot restore the change"
-            raise self._execution.fail(RunlogError("context_lost", f"{detail}: {reason}.")) from error
+            raise self._execution.fail(context_lost(f"tool {stored.get('tool')}", error)) from error
         self._restored[record.get("step", "")] = stored
 
     def _describe(self, attempt: Attempt, olds: list[Node], now: Node) -> Json:
@@ -84,3 +82,10 @@ def keeper_of(execution: Execution, context: object) -> Keeper:
     """Returns the keeper that all tools of a run share for an object."""
     keepers: dict[int, Keeper] = execution.integrations.setdefault(Keeper, {})
     return keepers.setdefault(id(context), Keeper(execution, context))
+
+
+def context_lost(writer: object, error: Exception) -> RunlogError:
+    """Returns the error for a stored change that cannot be applied."""
+    reason = str(error) if isinstance(error, Unstorable) else "it does not fit the context of this host"
+    detail = f"The {writer} has changed the context, and this host cannot restore the change: {reason}."
+    return RunlogError("context_lost", detail)

@@ -7,6 +7,7 @@ import sys
 import types
 from collections import deque
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any, Literal
 
 Key = tuple[Literal["item", "key", "member", "attribute", "slot"], Any]
@@ -103,10 +104,8 @@ def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
     attributes = getattr(value, "__dict__", {}) if cls.__dictoffset__ else {}
     yield from ((("attribute", name), part) for name, part in list(attributes.items()) if name not in caches)
     for name in slots:
-        try:
+        with suppress(AttributeError):
             yield ("slot", name), object.__getattribute__(value, name)
-        except AttributeError:
-            continue
 
 
 @functools.lru_cache(maxsize=1024)

@@ -104,7 +104,9 @@ class Decoder:
             case {"type": name, "text": text}:
                 return _READERS[name](text)
             case {"enum": name, "member": member}:
-                return _enum_member(_class_of(name), member)
+                if not issubclass(cls := _class_of(name), enum.Enum):
+                    raise Unstorable(f"{cls.__name__} is not an enum")
+                return cls[member] if isinstance(member, str) else cls(member)
             case {"class": name}:
                 return _class_of(name)
             case {"at": path}:
@@ -164,13 +166,6 @@ def _encode_key(key: Key) -> list[Any]:
     if decode(encoded := encode(name)) != name:
         raise Unstorable(f"a {type(name).__name__} is a key that no other process can find")
     return [kind, encoded]
-
-
-def _enum_member(cls: Any, member: str | int) -> enum.Enum:
-    if not issubclass(cls, enum.Enum):
-        raise Unstorable(f"{cls.__name__} is not an enum")
-    found: enum.Enum = cls[member] if isinstance(member, str) else cls(member)
-    return found
 
 
 def _class_of(name: str) -> type:

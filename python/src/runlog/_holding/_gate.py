@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Iterator, Set
+from collections.abc import Callable, Iterator
 from typing import NoReturn
 
 from ._leases import Hold
@@ -13,31 +13,21 @@ class Gate:
 
     def __init__(self, hold: Hold) -> None:
         self._hold = hold
-        self._running: set[object] = set()
+        self.steps: set[object] = set()
         self.holds_back = False
         """Whether a step waits for the next host."""
         self.on_change: Callable[[object], None] = lambda _: None
         """Gets each step that begins or ends."""
 
-    def __contains__(self, step: object) -> bool:
-        return step in self._running
-
-    def __iter__(self) -> Iterator[object]:
-        return iter([*self._running])
-
-    def runs_only(self, steps: Set[object]) -> bool:
-        """Returns whether no other steps run."""
-        return self._running <= steps
-
     def begin(self, step: object) -> None:
         """Makes a drain wait for a step, or for the part of a framework that is stored like one."""
-        self._running.add(step)
+        self.steps.add(step)
         self.on_change(step)
 
     def end(self, step: object) -> None:
         """Notes that the outcome of a step is stored, or that it gets none."""
-        if step in self._running:
-            self._running.remove(step)
+        if step in self.steps:
+            self.steps.remove(step)
             self.on_change(step)
         if self.holds_back:
             self._hold.loop.call_soon(self._release_if_quiet)  # a cancelled step still adds its record
@@ -64,5 +54,5 @@ class Gate:
         raise asyncio.CancelledError
 
     def _release_if_quiet(self) -> None:
-        if not self._running:
+        if not self.steps:
             self._hold.release("the client drains")

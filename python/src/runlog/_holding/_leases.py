@@ -33,19 +33,17 @@ class Hold:
 
     def __init__(self, run: Json, lease: float, asked: float, *, claimed: bool) -> None:
         """`asked` is the monotonic time at which the request for the lease was sent."""
+        self.run = run
         self.run_id: str = run["runId"]
         self.thread_id: str = run["threadId"]
         self.epoch: int = run["epoch"]
         self.holder: str = run["holder"]
         self.first_run_id: str = run.get("firstRunId") or self.run_id
         """A retry continues the work of this run, with its input and its keys."""
-        self.retry_of: str | None = run.get("retryOf")
-        self.is_retry = self.retry_of is not None
+        self.is_retry = run.get("retryOf") is not None
         self.created_by: Json | None = run.get("createdBy")
-        self.agent: str | None = run.get("agent") or None
         self.metadata: Json | None = run.get("metadata", None if claimed else {})
         """It is None if the answer to the claim has left it out."""
-        self.caller_run_id: str | None = run.get("callerRunId")
         self.claim = run if claimed else None
         """What the answer to a claim says about the run."""
         self.loop = asyncio.get_running_loop()
@@ -53,8 +51,6 @@ class Hold:
         self.is_cut_off = False
         """Whether the end of a serverless invocation has stopped the work."""
         self.has_limit = bool(run.get("limit"))
-        self.caller_status: str | None = run.get("callerStatus")
-        self.scheduled_at: int | None = run.get("scheduledAt")
         self.clock = Clock(run, asked)
         self.cleanup_time = _CLEANUP_TIME
         """For so long, the host waits for user code that it has cancelled."""

@@ -7,7 +7,6 @@ All languages know `name`, `message`, `code` and `status`. Python adds `class`, 
 import contextlib
 import enum
 import json
-import math
 from typing import Any
 
 from .._errors import members_of, message_of, original_of
@@ -69,17 +68,14 @@ def _made(cls: Any, cause: Json, *, is_base: bool) -> BaseException:
 
 
 def _instance(cls: Any, cause: Json) -> BaseException:
-    base, args = _built_in_base(cls), cause.get("args", [cause["message"]])
+    base: Any = next(one for one in cls.__mro__ if one.__module__ == "builtins" and issubclass(one, BaseException))
+    args = cause.get("args", [cause["message"]])
     error: BaseException = base.__new__(cls, *args)
     with contextlib.suppress(TypeError):  # its arguments were not JSON
         base.__init__(error, *args)
     known = {} if "class" in cause else {name: cause[name] for name in ("code", "status") if name in cause}
     vars(error).update({name: value for name, value in cause.get("attributes", known).items() if name[0] != "_"})
     return error
-
-
-def _built_in_base(cls: type) -> Any:
-    return next(base for base in cls.__mro__ if base.__module__ == "builtins" and issubclass(base, BaseException))
 
 
 def _args_of(error: BaseException) -> list[Any] | None:
@@ -118,7 +114,7 @@ def _status_of(error: BaseException) -> int | None:
 
 
 def _is_number(value: Any) -> bool:
-    return type(value) in (int, float) and abs(value) < 2**63 and math.isfinite(value)
+    return type(value) in (int, float) and abs(value) < 2**63  # NaN fails that test, too
 
 
 def _attribute(owner: object, name: str) -> Any:

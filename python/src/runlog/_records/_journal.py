@@ -2,6 +2,7 @@
 
 import math
 from collections import Counter, defaultdict
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from .._cluster._nodes import Nodes
@@ -84,13 +85,14 @@ class Journal:
         for call_id in (*read.retried_calls, *read.retried_results):
             self.calls.setdefault(call_id, call_id in read.retried_results)
 
-    def note_event(self, event: Json, offset: float = math.inf) -> None:
-        """Notes that a tool call has started or has got its result."""
-        kind, call_id = event.get("type"), str(event.get("toolCallId"))
-        if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
-            self.calls[call_id] = kind == "TOOL_CALL_RESULT"
-        if kind == "TOOL_CALL_START":
-            self._first_starts.setdefault(call_id, offset)
+    def note_events(self, events: Iterable[Json], offset: float = math.inf) -> None:
+        """Notes the tool calls that have started or have got their results."""
+        for event in events:
+            kind, call_id = event.get("type"), str(event.get("toolCallId"))
+            if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
+                self.calls[call_id] = kind == "TOOL_CALL_RESULT"
+            if kind == "TOOL_CALL_START":
+                self._first_starts.setdefault(call_id, offset)
 
     def note_record(self, record: Json, offset: int | None = None) -> str:
         """Notes the begin, outcome, cancel or retry of a step, and returns the step's name.
@@ -198,7 +200,7 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
                 waits.append(offset)
             elif not event["type"].endswith("_CONTENT"):
                 events[offset] = event
-            journal.note_event(event, offset)
+            journal.note_events([event], offset)
             _note_open(journal.withdrawals, event)
         if hold.is_retry and journal.started:
             journal.started["input"] = claim.get("input") or await read_input(nodes, hold.first_run_id)

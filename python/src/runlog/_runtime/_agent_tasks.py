@@ -4,8 +4,8 @@ import asyncio
 import contextlib
 import sys
 import weakref
-from collections.abc import Coroutine, Generator
-from contextvars import ContextVar
+from collections.abc import Coroutine
+from contextvars import ContextVar, copy_context
 from typing import Any, NoReturn
 
 from .._errors import Exited
@@ -40,7 +40,7 @@ def cancels() -> int | None:
     task = asyncio.current_task()
     if sys.version_info >= (3, 11):
         return task.cancelling() if task else None
-    return task.cancel.count if task and isinstance(task.cancel, _Cancel) else None
+    return task.cancel.count if task and isinstance(task.cancel, TaskCancel) else None
 
 
 def cancel_again(cancel: asyncio.CancelledError) -> None:
@@ -72,11 +72,6 @@ async def freeze() -> NoReturn:
             await task.get_loop().create_future()
 
 
-def is_cancel_of_task(callback: object) -> bool:
-    """Returns whether a function is the method `cancel` of an agent's task."""
-    return isinstance(callback, _Cancel)
-
-
 class _Factory:
     def __init__(self, given: Any) -> None:
         self._given = given
@@ -86,21 +81,19 @@ class _Factory:
         return getattr(None if current_run.get() else self._given, name)
 
     def __call__(self, loop: asyncio.AbstractEventLoop, work: Any, **options: Any) -> Any:
-        context = options.get("context")
-        hold = current_run.get() if context is None else context.get(current_run)
+        context = copy_context() if options.get("context") is None else options["context"]
+        hold = context.get(current_run)
         if hold and asyncio.iscoroutine(work):
             work = _Guarded(work)
         with noting_branch() if hold else contextlib.nullcontext():
             task: Any = self._given(loop, work, **options) if self._given else asyncio.Task(work, loop=loop, **options)
         if hold:
             watch_races(task)
-            task.cancel = _Cancel(
-                task, hold, current_attempt.get() if context is None else context.get(current_attempt)
-            )
+            task.cancel = TaskCancel(task, hold, context.get(current_attempt))
         return task
 
 
-class _Cancel:
+class TaskCancel:
     """Takes the place of a task's method `cancel`. A task whose work is given up must not hold up the exit."""
 
     def __init__(self, task: asyncio.Task[Any], hold: Hold, attempt: Attempt | None) -> None:
@@ -133,9 +126,8 @@ class _Guarded(Coroutine[Any, Any, Any]):
         """Debuggers and anyio read the attributes of a coroutine."""
         return getattr(self._work, name)
 
-    def __await__(self) -> Generator[Any, Any, Any]:
-        awaiting: Generator[Any, Any, Any] = self._work.__await__()
-        return awaiting
+    def __await__(self) -> Any:
+        return self._work.__await__()
 
     def send(self, value: Any, /) -> Any:
         return _resume(self._work.send, value)

@@ -38,20 +38,14 @@ def _is_in_as_completed() -> bool:
     return False
 
 
-class SharedNames:
-    """Notices that branches without a fixed order use the same name for their steps."""
-
-    def __init__(self) -> None:
-        self._branches: dict[str, object] = {}
-
-    def note(self, name: str) -> None:
-        """Takes the name of a step that the caller begins, without its number."""
-        if (branch := _unordered.get()) and self._branches.setdefault(name, branch) is not branch:
-            warn_once(
-                "asyncio.as_completed starts coroutines in no fixed order, and they share the step name %s. They can "
-                "get each other's results on a new host. Use different names, or tasks from asyncio.create_task",
-                name,
-            )
+def check_name(name: str, branches: dict[str, object]) -> None:
+    """Warns if branches without a fixed order share the name of a step. `branches` has the first one for each name."""
+    if (branch := _unordered.get()) and branches.setdefault(name, branch) is not branch:
+        warn_once(
+            "asyncio.as_completed starts coroutines in no fixed order, and they share the step name %s. They can "
+            "get each other's results on a new host. Use different names, or tasks from asyncio.create_task",
+            name,
+        )
 
 
 def check_replay(run_id: str, steps: int, seconds: float) -> None:

@@ -6,7 +6,7 @@ asyncio has no public list of its timers. In another event loop, such as uvloop,
 from typing import Any
 
 from .._holding._leases import Hold
-from ._agent_tasks import current_run, is_cancel_of_task
+from ._agent_tasks import TaskCancel, current_run
 
 # Those of timeout and async_timeout; of wait_for and wait; of as_completed; of the cancel scopes of anyio.
 _CALLBACKS = ("_on_timeout", "_release_waiter", "_handle_timeout", "_timeout")
@@ -27,4 +27,4 @@ def has_timeout(hold: Hold) -> bool:
 
 
 def _ends_a_wait(callback: Any) -> bool:
-    return getattr(callback, "__name__", None) in _CALLBACKS or is_cancel_of_task(callback)
+    return getattr(callback, "__name__", None) in _CALLBACKS or isinstance(callback, TaskCancel)

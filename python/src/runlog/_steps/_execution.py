@@ -51,7 +51,7 @@ class Execution:
         """The models that the run has made histories for."""
         self.integrations: dict[object, Any] = {}
         """What an integration keeps for the whole run."""
-        self.result_is_stored = bool(hold.caller_run_id)
+        self.result_is_stored = bool(hold.run.get("callerRunId"))
         """Whether the log gets what the agent returns."""
         self.verdict = Verdict()
         self.scopes = Scopes(writer, journal, self.verdict)
@@ -131,7 +131,7 @@ class Execution:
         if self.scopes.is_in_agent():
             return IN_AGENT
         framework, context = current_framework.get(), copy_context()
-        parts = [part for part in self.gate if not isinstance(part, Attempt) and framework.encloses(part)]
+        parts = [part for part in self.gate.steps if not isinstance(part, Attempt) and framework.encloses(part)]
         return Surroundings([*self.scopes.enclosing()], parts, lambda: context.run(framework.can_release))
 
     def return_as(self, result: object, value: Callable[[], Any]) -> None:
@@ -148,8 +148,8 @@ class Execution:
         if self.hold.only_reads:
             await asyncio.wait([self.hold.stopped])
             raise asyncio.CancelledError
-        await self.waits.counted()
-        if not self.hold.draining or any(attempt in self.gate for attempt in self.scopes.enclosing()):
+        await self.waits.counted.wait()
+        if not self.hold.draining or self.gate.steps.intersection(self.scopes.enclosing()):
             return
         if (cut_off or current_framework.get().cut_off)():
             await self.gate.hold_back()
@@ -175,9 +175,9 @@ class Execution:
             await self.writer.commit([*events, step_record(record)] if record else events, first)
         except asyncio.CancelledError:
             if not self.hold.has_stopped:  # the append goes on
-                self._note_calls(events)
+                self.journal.note_events(events)
             raise
-        self._note_calls(events)
+        self.journal.note_events(events)
 
     async def store_failure(self, events: list[Json], record: Json, call_id: str | None) -> None:
         """Stores the record of a failed or interrupted step. A tool call gets a result, unless it has one."""
@@ -224,7 +224,3 @@ class Execution:
     def _check_replay(self) -> None:
         if not self.hold.only_reads and not self.hold.probe.is_test:
             check_replay(self.hold.run_id, len(self.journal.begun), time.monotonic() - self.journal.answered)
-
-    def _note_calls(self, events: Sequence[Json]) -> None:
-        for event in events:
-            self.journal.note_event(event)

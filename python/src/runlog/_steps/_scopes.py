@@ -13,7 +13,7 @@ from .._holding._writer import Writer
 from .._records._entries import entries_of
 from .._records._journal import Journal
 from .._records._order import ByName, Order, Verdict
-from .._runtime._mistakes import SharedNames
+from .._runtime._mistakes import check_name
 from .._step import Attempt, current_attempt
 from ._inboxes import Inboxes
 
@@ -56,7 +56,7 @@ class Scopes:
         self._frameworks: dict[str, ByName] = {}
         self._uses: Counter[str] = Counter()
         self._inboxes = weakref.WeakKeyDictionary[ByName, Inboxes]()
-        self._shared = SharedNames()
+        self._branches: dict[str, object] = {}
 
     def attempt(self) -> Attempt | None:
         """Returns the step in whose function the caller is."""
@@ -83,7 +83,7 @@ class Scopes:
         outer, name = self.attempt(), self._prefix() + escaped
         uses = outer.uses if outer else self._uses
         uses[name] += 1
-        self._shared.note(name)
+        check_name(name, self._branches)
         return f"{name}#{uses[name]}"
 
     def count_of(self, escaped: str) -> int:

@@ -77,10 +77,6 @@ class Wait:
         """When the wait is over, as far as this host knows."""
         return self.happened if self.until is None else min(self.until, self.happened)
 
-    def is_due(self, now: float) -> bool:
-        """Returns whether the wait is over. The end of a child has the log's time, which can be ahead."""
-        return self.happened < math.inf or (self.until is not None and self.until <= now)
-
 
 class OpenWaits:
     """The waits of one run. The agent can have thousands of children, so looking at the waits does not visit each."""

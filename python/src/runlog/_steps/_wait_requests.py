@@ -21,13 +21,8 @@ class WaitRequests:
     """Repeats each request until it has an answer. If the cluster rejects the host, the work on the run stops."""
 
     def __init__(self, nodes: Nodes, levels: Levels, hold: Hold) -> None:
-        self._nodes, self._levels, self._hold = nodes, levels, hold
+        self.nodes, self._levels, self._hold = nodes, levels, hold
         self._headers = {"Run-Epoch": hold.epoch}
-
-    @property
-    def node(self) -> str:
-        """The address of the node that gets the next request."""
-        return self._nodes.current
 
     async def require(self, level: int, what: str) -> None:
         """Raises RunlogError with the code `upgrade_pending` if a node would ignore a new member of a call."""
@@ -65,7 +60,7 @@ class WaitRequests:
         if "until" in what:
             clock = self._hold.clock
             what = what | {"until": round(min(what["until"], clock.now() + _MAX_AHEAD)) + clock.skew}
-        await self._nodes.send("POST", run_path(self._hold.run_id, "/wait"), what, headers=self._headers)
+        await self.nodes.send("POST", run_path(self._hold.run_id, "/wait"), what, headers=self._headers)
 
     async def give_up_place(self) -> None:
         """Lets another run with the same limit begin."""
@@ -77,11 +72,10 @@ class WaitRequests:
         while True:
             try:
                 await self._send("POST", "/place", {}, raises=["not_ready"])
+                return
             except RunlogError:
                 await asyncio.sleep(pause)
                 pause = min(2 * pause, 1.0)
-            else:
-                return
 
     async def _create(self, calls: list[Json]) -> list[Json]:
         post = partial(self._send, "POST", "/calls", raises=_WRONG_CALL)
@@ -104,7 +98,7 @@ class WaitRequests:
         raises: Sequence[str] = (),
         look_up: LookUp | None = None,
     ) -> Json:
-        nodes, run_id = self._nodes, self._hold.run_id
+        nodes, run_id = self.nodes, self._hold.run_id
 
         async def send() -> Json:
             self._hold.check()

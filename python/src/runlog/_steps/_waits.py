@@ -34,7 +34,6 @@ class Waits:
         self._requests, self._hold, self._gate = requests, hold, gate
         self._changed = asyncio.Event()
         self._open = OpenWaits()
-        self._waits = self._open.distinct
         self._watching = Watching(requests, hold.clock, self._open, self._changed.set)
         self._stay = hold.stay if replayed_steps > _FEW_STEPS else 0.0
         self._steps: set[str] = set()  # all steps between their call and their result
@@ -43,8 +42,9 @@ class Waits:
         self._last_result = -math.inf  # unless the agent has called a step since then
         self._last_progress = time.monotonic()  # when a step has last ended
         self._agent_ended = self._agent_returned = False
-        self._counted = asyncio.Event()  # is set while the run has its slot and its place
-        self._counted.set()
+        self.counted = asyncio.Event()
+        """Is set while the run counts against `concurrency` and `limit`, so that a step may begin."""
+        self.counted.set()
         self._task: asyncio.Task[None] | None = None
         gate.on_change, hold.clock.on_skip = self._note_part, self._changed.set
 
@@ -101,10 +101,6 @@ class Waits:
         finally:
             self._close(wait)
 
-    async def counted(self) -> None:
-        """Returns when the run counts against `concurrency` and `limit`, so that a step may begin."""
-        await self._counted.wait()
-
     def has_returned(self, around: Surroundings) -> bool:
         """Returns whether the code that has begun a wait has returned or raised."""
         return around.attempts[0].returned if around.attempts else self._agent_ended
@@ -129,7 +125,7 @@ class Waits:
     def _note_part(self, part: object) -> None:
         """A node of a framework is like a step of the agent."""
         if not isinstance(part, Attempt):
-            self._last_result = -math.inf if part in self._gate else time.monotonic()
+            self._last_result = -math.inf if part in self._gate.steps else time.monotonic()
         self._changed.set()
 
     async def _look_until_stop(self) -> None:
@@ -178,8 +174,12 @@ class Waits:
         await (self._uncount() if only_waits and has_children else self._count())
         return min(pause, reaction if reaction > 0 else math.inf, _LONGEST_PAUSE)
 
+    def _waits(self) -> list[Wait]:
+        return self._open.distinct()
+
     def _due(self, moment: float) -> list[Wait]:
-        return [wait for wait in self._waits() if wait.is_due(moment)]
+        """The end of a child has the log's time, which can be ahead."""
+        return [wait for wait in self._waits() if wait.happened < math.inf or wait.time <= moment]
 
     def _is_abandoned(self, wait: Wait) -> bool:
         """The run of an agent that has returned still waits for its steps, with all their attempts."""
@@ -211,7 +211,7 @@ class Waits:
         """Returns whether each step and each part of a framework waits, or has a wait inside it."""
         attempts = {attempt for wait in waits for attempt in wait.around.attempts}
         parts = {part for wait in waits for part in wait.around.parts}
-        if not waits or not self._gate.runs_only(attempts | parts):
+        if not waits or not self._gate.steps <= attempts | parts:
             return False
         return self._gate.holds_back or self._working <= {attempt.name for attempt in attempts}
 
@@ -247,8 +247,8 @@ class Waits:
 
     async def _uncount(self) -> None:
         """Lets the children have the slot and the place of the run."""
-        if self._counted.is_set():
-            self._counted.clear()
+        if self.counted.is_set():
+            self.counted.clear()
             if self._hold.slots:
                 self._hold.slots.give_up(self._hold)
             if self._hold.has_limit:
@@ -256,10 +256,10 @@ class Waits:
 
     async def _count(self) -> None:
         """Takes the place first. A run that has a place can wait for a slot, so the other order could block both."""
-        if not self._counted.is_set():
+        if not self.counted.is_set():
             if self._hold.has_limit:
                 await self._requests.take_place()
             if self._hold.slots:
                 self._hold.slots.request(self._hold, first=True)
                 await self._hold.slots.granted(self._hold)
-            self._counted.set()
+            self.counted.set()

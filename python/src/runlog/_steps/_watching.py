@@ -68,7 +68,7 @@ class Watching:
             return True
         self.stop()
         if is_needed:
-            self._inboxes, self._lacks_calls, self._node = inboxes, False, self._requests.node
+            self._inboxes, self._lacks_calls, self._node = inboxes, False, self._requests.nodes.current
             self._task = asyncio.create_task(self._ask(inboxes))
             self._task.add_done_callback(lambda _: self._notify())
         return is_needed
@@ -80,7 +80,7 @@ class Watching:
         self._task, self._inboxes = None, set()
 
     def _covers(self, inboxes: set[Wait]) -> bool:
-        return inboxes <= self._inboxes and not self._lacks_calls and self._node == self._requests.node
+        return inboxes <= self._inboxes and not self._lacks_calls and self._node == self._requests.nodes.current
 
     async def _ask(self, inboxes: Collection[Wait]) -> None:
         began = time.monotonic()

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, get_args, get_origin
 
-from .._events import to_text
+from .._events import as_text, to_text
 from ._scalars import is_model, scalar_of
 
 Arguments = Mapping[Any, Any]
@@ -33,7 +33,7 @@ def to_json(value: Any) -> Any:
 
 def key_text(key: Any) -> str:
     """Returns the name that the key of a dict has in JSON."""
-    return data if isinstance(data := to_json(key), str) else to_text(data)
+    return as_text(to_json(key))
 
 
 def member_of(cls: type[enum.Enum], data: Any) -> enum.Enum:

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from typing import Any, get_args, get_origin
 
-from .._events import Json, to_text
+from .._events import Json, as_text, to_text
 from .._warnings import warn_once
 from ._annotations import from_json
 from ._shapes import Shapes
@@ -87,13 +87,11 @@ def _is_plain(value: Any) -> bool:
 
 def _with_forms_of_json(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key if isinstance(key, str) else to_text(key): _with_forms_of_json(part) for key, part in value.items()}
+        return {as_text(key): _with_forms_of_json(part) for key, part in value.items()}
     return [*map(_with_forms_of_json, value)] if isinstance(value, list | tuple) else value
 
 
 def _classes_in(annotation: Any) -> list[type]:
     cls = get_origin(annotation) or annotation
-    return [
-        *([cls] if isinstance(cls, type) else []),
-        *(one for arg in get_args(annotation) for one in _classes_in(arg)),
-    ]
+    inner = [one for arg in get_args(annotation) for one in _classes_in(arg)]
+    return [cls, *inner] if isinstance(cls, type) else inner

@@ -10,7 +10,7 @@ import json
 from typing import Any
 from zoneinfo import ZoneInfo
 
-from .._events import Json, to_text
+from .._events import Json, as_text, to_text
 from .._records._classes import class_name, loaded_class
 from ._annotations import key_text, member_of, to_json
 from ._scalars import SCALARS_BY_NAME, is_model, scalar_of
@@ -79,7 +79,7 @@ class Shapes:
                 raise ValueError("two keys of a dict are the same in JSON")
             if type(key) is not str:
                 written, shape = self.split(key)
-                name = written if isinstance(written, str) else to_text(written)
+                name = as_text(written)
                 keys[name] = shape | {"is_text": isinstance(written, str)}
             data[name], shape = self.split(part)
             if shape:

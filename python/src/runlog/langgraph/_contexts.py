@@ -17,8 +17,10 @@ from typing import Any, Protocol
 from langchain_core.callbacks import BaseCallbackHandler
 from langgraph.errors import GraphInterrupt
 
-from .._context import Unstorable, apply_changes, changes_between, snapshot
-from .._errors import RunlogError
+from .._context._changes import apply_changes, changes_between
+from .._context._keeper import context_lost
+from .._context._snapshot import snapshot
+from .._context._values import Unstorable
 from .._events import Json
 from ._display import node_namespace
 from ._format import Operation, Stored, Value
@@ -162,9 +164,7 @@ class Contexts(BaseCallbackHandler):
             if beside := entry.get("beside"):
                 raise Unstorable(f"the {beside[0]} ran at the same time, was cut off, and may have made a part of it")
         except Exception as error:
-            reason = str(error) if isinstance(error, Unstorable) else "it does not fit the context of this host"
-            detail = f"The {entry.get('by')} has changed the context, and this host cannot restore the change"
-            raise self._saver.store.execution.fail(RunlogError("context_lost", f"{detail}: {reason}.")) from error
+            raise self._saver.store.execution.fail(context_lost(entry.get("by"), error)) from error
 
     def _around(self, namespace: str) -> list[_Work]:
         return [*_tools.get(), *(work for outer, work in self._nodes.items() if namespace.startswith(f"{outer}|"))]

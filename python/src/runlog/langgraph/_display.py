@@ -236,9 +236,8 @@ class Display(BaseCallbackHandler):
     def _answer_events(self, message: AIMessage, answers: list[_Answer]) -> list[Json]:
         _, text, calls, _ = shown_of(message)
         self._has_answer |= bool(text)
-        answer = next((answer for answer in answers if answer.graph_id == message.id), None) or next(
-            (answer for answer in answers if text and "".join(answer.deltas) == text), None
-        )
+        by_text = (answer for answer in answers if text and "".join(answer.deltas) == text)
+        answer = next((answer for answer in answers if answer.graph_id == message.id), None) or next(by_text, None)
         if answer:
             answers.remove(answer)
         if answer and "".join(answer.deltas) == text:

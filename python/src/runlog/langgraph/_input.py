@@ -1,6 +1,5 @@
 """Makes the input of a graph from the conversation in the log."""
 
-import json
 from collections.abc import Collection, Sequence
 from typing import Any
 
@@ -8,7 +7,7 @@ from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMe
 
 from .._call_ids import logged_id, provider_id
 from .._conversation import LEFT_OUT, NOT_ANSWERED, noted, readable, source_of, with_notes
-from .._events import Json, to_text
+from .._events import Json, as_text, parse_object
 from ._messages import calls_in
 
 _BLOCK_TYPES = {"image": "image", "audio": "audio", "video": "video", "document": "file"}
@@ -106,11 +105,8 @@ def _result_of(call: Json, conversation: Sequence[Json]) -> ToolMessage:
 
 
 def _arguments(text: str) -> Json:
-    try:
-        arguments = json.loads(text or "{}")
-    except ValueError:
-        arguments = None
-    return arguments if isinstance(arguments, dict) else {"incomplete": text}
+    arguments = parse_object(text or "{}")
+    return {"incomplete": text} if arguments is None else arguments
 
 
 def owed_results(state: Sequence[Any], conversation: Sequence[Json]) -> list[ToolMessage]:
@@ -134,8 +130,7 @@ def result_for(call_id: str | None, conversation: Sequence[Json], otherwise: str
     """Returns the result that the conversation has for the newest call with an id, or else an error with a text."""
     for message in reversed(conversation):
         if message["role"] == "tool" and is_call(message["toolCallId"], call_id):
-            content = message["content"]
-            return ToolMessage(content if isinstance(content, str) else to_text(content), tool_call_id=call_id)
+            return ToolMessage(as_text(message["content"]), tool_call_id=call_id)
         if any(is_call(call["id"], call_id) for call in message.get("toolCalls", ())):
             break
     return ToolMessage(otherwise, tool_call_id=call_id, status="error")

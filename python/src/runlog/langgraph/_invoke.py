@@ -106,9 +106,7 @@ async def invoke(
     try:
         late, has_cache = LateMessages(run, store, steer=steer), any(one.cache is not None for one in graphs)
         usage = Usage(store, stores_instructions=stores)
-        invocation = _Invocation(
-            run, store, graph, config, name, late, usage, has_cache=has_cache, needs=needs, timeout=timeout
-        )
+        invocation = _Invocation(run, graph, config, name, late, usage, has_cache, needs, timeout)
         state = await invocation.run(input, _coerced(context, graph.context_schema), model)
     finally:
         store.invoking = False
@@ -138,22 +136,21 @@ async def _store_of(run: Run[Any]) -> Store:
     return store
 
 
+@dataclasses.dataclass
 class _Invocation:
-    def __init__(
-        self,
-        run: Run[Any],
-        store: Store,
-        graph: Graph,
-        config: RunnableConfig | None,
-        name: str,
-        late: LateMessages,
-        usage: Usage,
-        *,
-        has_cache: bool,
-        needs: Json,
-        timeout: float | None,
-    ) -> None:
-        self._run, self._store, self._name, self._needs, self._timeout = run, store, name, needs, timeout
+    _run: Run[Any]
+    _graph: Graph
+    _config: RunnableConfig | None
+    _name: str
+    _late: LateMessages
+    _usage: Usage
+    _has_cache: bool
+    _needs: Json
+    _timeout: float | None
+
+    def __post_init__(self) -> None:
+        store = self._store = self._run._execution.shared(Store)
+        graph, name = self._graph, self._name
         self._execution, hold = store.execution, store.execution.hold
         self._run_id, self._thread_id = hold.run_id, hold.thread_id
         self._display = Display(store.execution, is_chat="messages" in graph.channels)
@@ -162,11 +159,9 @@ class _Invocation:
         self._contexts = self._saver.contexts = Contexts(self._saver, name)
         self._draining = self._saver.draining = Draining(store.execution, self._contexts, self._saver.opened)
         self._limits = self._saver.limits = Limits(store, name)
-        self._late = self._saver.late = late
-        self._saver.has_cache = has_cache
-        self._usage = usage
+        self._saver.late, self._saver.has_cache = self._late, self._has_cache
         self._graph = graph.copy({"checkpointer": self._saver})
-        self._config = merge_configs(config, {"configurable": {"thread_id": hold.thread_id}})
+        self._config = merge_configs(self._config, {"configurable": {"thread_id": hold.thread_id}})
 
     async def run(self, input: Any, context: Any, model: str | None) -> dict[str, Any]:
         self._saver.rejected = Rejected(await read_rejected(self._execution, self._run.messages, model))

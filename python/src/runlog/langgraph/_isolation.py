@@ -6,17 +6,8 @@ of another one. LangGraph has no documented way to change the numbering.
 """
 
 import hashlib
-from typing import Any
 
-from langchain_core.runnables import RunnableConfig
 from langgraph.types import Interrupt
-
-from ._private import renumber
-
-
-def isolate(config: RunnableConfig, call: str, answers: list[Any]) -> None:
-    """Changes the config of one call, so that its interrupts get these answers and its subgraphs their own numbers."""
-    renumber(config, answers, int(interrupt_id(call)[:12], 16))
 
 
 def interrupt_id(call: str) -> str:

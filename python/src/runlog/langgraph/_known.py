@@ -144,9 +144,9 @@ class Known:
         first = min(before.index(key) for key in gone)
         if first >= question and gone == set(before[first:]) and set(roles[:first]) - {"system"}:
             return before[first:]
-        return (
-            [] if before[question] in gone else [key for key in before[question:] if key in gone and self._is_text(key)]
-        )
+        if before[question] in gone:
+            return []
+        return [key for key in before[question:] if key in gone and self._is_text(key)]
 
     def _is_text(self, key: Key) -> bool:
         shown = self._entries[key].shown

@@ -116,9 +116,8 @@ def continue_at_checkpoints(saver: type, first_step: Callable[[Any, str], int | 
         if settings.get(_names.CONFIG_KEY_RESUMING, loop.input is None or isinstance(loop.input, Command)):
             is_time_travel = settings.get("checkpoint_ns") in settings.get("checkpoint_map", ())
             if loop.is_nested and not settings.get("checkpoint_id") and not is_time_travel:
-                loop.is_replaying = (
-                    False  # each subgraph gets `checkpoint_id=None`, and LangGraph only looks for the key
-                )
+                # Each subgraph gets `checkpoint_id=None`, and LangGraph only looks for the key.
+                loop.is_replaying = False
             if (first := first_step(loop.checkpointer, place["checkpoint_ns"])) is not None:
                 loop.stop -= loop.step - first
         return call()

@@ -36,8 +36,11 @@ class Reopening:
 
     @classmethod
     async def read(cls, saver: Saver) -> "Reopening":
-        """Asks the node for the failed runs. Usually there are none."""
-        return cls(saver, await saver.store.failed_runs())
+        """Asks the node for the failed runs since the last question. Usually there are none."""
+        store = saver.store
+        assert store.chains is not None
+        run_ids = dict.fromkeys(change.run_id for change in store.history)
+        return cls(saver, await store.chains.failed_at_end(run_ids, store.state.asked_in))
 
     async def prepare(self, display: Display) -> "Reopening":
         """Stores what the state and the readers need before the graph continues. It returns the new comparison."""
@@ -65,12 +68,14 @@ class Reopening:
 
         Nodes get new ids after the graph has gone back. Only in that run's state do their steps have the same names.
         """
-        later, question = self._store.history, self._store.history[self._start - 1]
-        for run_id, history in reversed([*self._store.taken_back.items()]):
+        store = self._store
+        assert store.chains is not None
+        later, question = store.history, store.history[self._start - 1]
+        for run_id, history in reversed([*store.taken_back.items()]):
             has_tools = any("begin" in change.record for change in later[self._start :])
             if has_tools or len(history) <= self._start or history[self._start - 1] is not question:
                 break
-            if are_equal(await self._store.failed_answers(run_id), self._store.answers()):
+            if are_equal(await store.chains.failed_answers(run_id, store.state.asked_in), store.answers()):
                 return run_id
             later = history
         return None
@@ -127,10 +132,8 @@ class Reopening:
             if message.type == "ai" and message.id not in known:
                 results = {result.tool_call_id: result for result in reversed(results_in(after[index:]))}
                 conversation = self._execution.branch["messages"]
-                added += [
-                    message,
-                    *(results.get(id) or result_for(id, conversation, INTERRUPTED) for id in calls_in(message)),
-                ]
+                added.append(message)
+                added += [results.get(id) or result_for(id, conversation, INTERRUPTED) for id in calls_in(message)]
         return added
 
     async def _show_changes_beside(self, display: Display) -> None:

@@ -11,7 +11,7 @@ from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 from pydantic import BaseModel
 
 from .._call_ids import id_metadata, logged_id
-from .._events import Json, call_events, to_text
+from .._events import Json, as_text, call_events, to_text
 
 
 class Call(NamedTuple):
@@ -81,10 +81,8 @@ def result_for_caller(state: Any) -> Any:
 
 def text_of(value: Any) -> str:
     """Returns a content or arguments as text."""
-    if isinstance(value, str):
-        return value
     try:
-        return to_text(value)
+        return as_text(value)
     except (TypeError, ValueError):
         return to_text(_as_json(value))
 

@@ -75,7 +75,7 @@ class Store:
         self.invoking = False
         self.run_ids: list[str] = []
         """The runs on which the state builds."""
-        self._chains: Chains | None = None
+        self.chains: Chains | None = None
         self._lock = asyncio.Lock()
         self._waiting: _Commit | None = None  # the newest commit, until it gets the lock
         self._after: list[Any] | None = None
@@ -87,34 +87,20 @@ class Store:
         A run that answers a question again builds on the run with the last answer, also if that is beside its branch.
         """
         async with self._lock:
-            if self._chains:
+            if self.chains:
                 return
             chains = await Chains.read(self.execution)
             self.own_runs = chains.own_runs
             self._build(chain := chains.of_branch())
-            if (
-                self.own_runs.isdisjoint(chain)
-                and self.answers()
-                and (other := await chains.beside(chain, self.state.asked_in))
-            ):
+            may_answer_again = self.own_runs.isdisjoint(chain) and self.answers()
+            if may_answer_again and (other := await chains.beside(chain, self.state.asked_in)):
                 self._build(other)
-            self._chains = chains
+            self.chains = chains
 
     def answers(self) -> Answers:
         """Returns the answers that this run brings for the graph."""
         answers = answers_in((self.execution.journal.started or {}).get("input"))
         return {id: answer for id, answer in answers.items() if id in self.state.asked_in}
-
-    async def failed_runs(self) -> dict[str, Answers]:
-        """Returns the answers of the runs since the last question. They have all failed, or were cancelled or lost."""
-        assert self._chains is not None
-        run_ids = dict.fromkeys(change.run_id for change in self.history)
-        return await self._chains.failed_at_end(run_ids, self.state.asked_in)
-
-    async def failed_answers(self, run_id: str) -> Answers:
-        """Returns the answers that a failed run has brought for the graph."""
-        assert self._chains is not None
-        return await self._chains.failed_answers(run_id, self.state.asked_in)
 
     def state_before(self, index: int) -> GraphState:
         """Returns the state before a change of the history."""
@@ -170,8 +156,7 @@ class Store:
         async def corrections() -> list[Json]:
             branch = await self.execution.nodes.read(run_path(run_id, "/transcript"), scope="branch")
             events = correction_events(commit.corrections, branch["messages"], run_id)
-            for event in events:
-                self.execution.journal.note_event(event)
+            self.execution.journal.note_events(events)
             return events
 
         events = [*self._take_model_calls(), *commit.events]

@@ -8,6 +8,7 @@ LangGraph has no hook for either. So this module extends the constructor of Tool
 import functools
 import types
 from collections.abc import Awaitable, Callable, Collection, Iterator
+from contextlib import suppress
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
@@ -79,14 +80,11 @@ class _Protection:
             raise TypeError("no_repeat takes a list of names or tools")
         self.no_repeat = {tool if isinstance(tool, str) else tool.name for tool in no_repeat}
         self._unknown = {tool for tool in no_repeat if isinstance(tool, str)}
-        self._tools: set[str] | None = None
-
-    def add_tools(self, names: Collection[str]) -> None:
-        self._tools = {*(self._tools or ()), *names}
+        self.tools: set[str] | None = None
 
     def check(self) -> None:
-        if self._tools is not None and (unknown := self._unknown - self._tools):
-            raise ValueError(f"no_repeat has the unknown names {sorted(unknown)}. The tools are {sorted(self._tools)}")
+        if self.tools is not None and (unknown := self._unknown - self.tools):
+            raise ValueError(f"no_repeat has the unknown names {sorted(unknown)}. The tools are {sorted(self.tools)}")
 
 
 def _connect(node: Any) -> None:
@@ -96,7 +94,7 @@ def _connect(node: Any) -> None:
     if not protections:
         return
     for protection in protections:
-        protection.add_tools(node.tools_by_name)
+        protection.tools = {*(protection.tools or ()), *node.tools_by_name}
     # create_agent has each middleware in both wrappers. A user's synchronous wrapper is in no other place.
     is_repeated = str(getattr(wrap_blocking, "__module__", "")).startswith("langchain.agents.")
 
@@ -145,10 +143,8 @@ def _may_wrap(value: object) -> bool:
 def _used_by(value: object) -> Iterator[object]:
     if isinstance(value, types.FunctionType):
         for cell in value.__closure__ or ():
-            try:
+            with suppress(ValueError):  # the variable has no value yet
                 yield cell.cell_contents
-            except ValueError:  # the variable has no value yet
-                continue
         if not str(value.__module__).startswith(("langchain", "langgraph.", "langsmith", "runlog.")):
             yield from (value.__globals__.get(name) for name in value.__code__.co_names)
     elif isinstance(value, types.MethodType):

@@ -45,9 +45,9 @@ from ._display import Display, node_namespace
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
 from ._format import Operation
-from ._isolation import interrupt_id, isolate, own_interrupt
+from ._isolation import interrupt_id, own_interrupt
 from ._messages import results_in
-from ._private import checkpointer_of
+from ._private import checkpointer_of, renumber
 from ._saver import Saver
 
 Result = ToolMessage | Command[Any]
@@ -241,10 +241,8 @@ class ToolCalls(BaseCallbackHandler):
         if call.key in state.tool_results:
             stored: Result = self._saver.load(state.tool_results[call.key])
             return stored
-        if (
-            outcome := self._earlier.outcome(call.request.tool_call["id"] or "", call.key, repeat=call.repeat)
-        ) is not None:
-            result: Result = outcome
+        result: Result | None = self._earlier.outcome(call.request.tool_call["id"] or "", call.key, repeat=call.repeat)
+        if result is not None:
             await self._store_result(call, result, self._result_events(call, result), None)
             return result
         name = self._step_name(call.id)
@@ -320,9 +318,9 @@ class ToolCalls(BaseCallbackHandler):
     async def _execute(self, attempt: Attempt, call: _Call) -> Result:
         earlier = self._store.state.tool_answers.get(call.key)
         answers = self._saver.load(earlier) if earlier else []
-        if interrupt_id(call.key) in self._answers:
-            answers.append(self._answers[interrupt_id(call.key)])
-        isolate(call.request.runtime.config, call.key, answers)
+        if (own_id := interrupt_id(call.key)) in self._answers:
+            answers.append(self._answers[own_id])
+        renumber(call.request.runtime.config, answers, first_subgraph=int(own_id[:12], 16))
         hold, progress = self._execution.hold, self._execution.progress
         try:
             self._unfinished[call.key] = call, attempt
@@ -338,7 +336,7 @@ class ToolCalls(BaseCallbackHandler):
                 asked = [own_interrupt(interrupt, call.namespace, call.key) for interrupt in error.args[0]]
                 ids = [interrupt.id for interrupt in asked]
                 await self._store.commit([["tool_pause", call.key, self._saver.dump(answers)], ["ask", ids]])
-                self._answers.pop(interrupt_id(call.key), None)
+                self._answers.pop(own_id, None)
                 self._interrupts[call.namespace].update(zip(ids, asked, strict=True))
                 self.asking.update(dict.fromkeys(ids, call.id))
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):

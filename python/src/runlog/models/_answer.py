@@ -72,7 +72,8 @@ class Reception:
 
     def _answer(self) -> Json:
         if self._events:
-            self._take_events(() if self.wire.is_over else self._events.end())
+            if not self.wire.is_over:  # a server can leave out the empty line after the last event
+                self._take_events(self._events.feed(b"\n\n"))
         elif isinstance(body := json.loads(self._content), list):
             for frame in body:
                 self.wire.take(self._checked(frame))

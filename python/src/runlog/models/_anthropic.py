@@ -110,7 +110,7 @@ class Anthropic(Wire):
                 )
 
     def _digests_for(self, index: int) -> Json:
-        streamed = [_block_of(entry["content_block"], entry["deltas"]) for entry in self._blocks.values()]
+        streamed = content_of([*self._blocks.values()])
         before = [*(self._message["content"] or ()), *streamed][:index]
         messages = [*objects_in(self.request["messages"]), {"role": "assistant", "content": before}]
         return {SIGNED_AFTER: digest_of(messages), SIGNED_WITH: setup_of(self.request)}

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import Json, to_text
+from .._events import Json, as_text
 from ._wire import Call, Result, Wire, objects_in, openai_tokens, text_of, texts_of, update, without
 
 _LABELS = ("role", "id", "type", "name", "format", "channel")  # providers repeat these. All other texts are deltas
@@ -180,4 +180,4 @@ def _call_of(call: Json) -> Call:
     arguments = call[kind].get(_ARGUMENTS[kind]) or ""
     if kind == "custom":
         arguments = {"input": arguments}
-    return Call(call.get("id"), call[kind]["name"], arguments if isinstance(arguments, str) else to_text(arguments))
+    return Call(call.get("id"), call[kind]["name"], as_text(arguments))

@@ -68,16 +68,16 @@ async def let_equal_calls_begin(scopes: Scopes, calls: Iterable[Call]) -> None:
 
 async def take_call(execution: Execution, use: Use) -> Choice:
     """It raises if the call lacks its approval, because the run that gets one would have the effect again."""
-    scopes = execution.shared(Scopes)
-    calls = [] if scopes.is_in_tool() else await execution.shared(EarlierCalls).all()
-    if use.call_id and not scopes.is_in_tool():
-        await _refuse_if_answered(execution, logged_id(use.call_id), calls)
+    scopes, earlier = execution.shared(Scopes), execution.shared(EarlierCalls)
+    calls = [] if scopes.is_in_tool() else await earlier.all()
+    id = logged_id(use.call_id or "")
+    named = next((call for call in calls if id and id in (call.id, as_sent(call.id))), None)
+    may_have_result = id and not named and id not in scopes.call_ids and not scopes.is_in_tool()
+    if may_have_result and (state := await earlier.unanswered_question_about(id)):
+        raise _not_approved(id, state)  # the run with the approval has had the effect
     if calls:
         scopes.note_begun()  # `run.tool` can have taken one
     free = [call for call in calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
-    named = next(
-        (call for call in calls if use.call_id and logged_id(use.call_id) in (call.id, as_sent(call.id))), None
-    )
     if best := _own_calls(execution, use, needs_id=named is not None):
         return _take_own(execution, use, best)
     if not named and use.call_id in execution.calls:
@@ -167,13 +167,6 @@ def _next_name(execution: Execution, step: str) -> str:
 
 def _is_recorded(execution: Execution, step: str) -> bool:
     return _next_name(execution, step) in execution.journal.begun
-
-
-async def _refuse_if_answered(execution: Execution, call_id: str, calls: list[EarlierCall]) -> None:
-    """The run with the approval has had the effect of a call that has its result."""
-    is_open = call_id in execution.shared(Scopes).call_ids or any(call_id in (one.id, as_sent(one.id)) for one in calls)
-    if not is_open and (state := await execution.shared(EarlierCalls).unanswered_question_about(call_id)):
-        raise _not_approved(call_id, state)
 
 
 def _not_approved(call_id: str, state: str | None) -> RunlogError:

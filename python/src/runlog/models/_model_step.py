@@ -66,21 +66,10 @@ def run_for_request() -> Run | None:
     if not (run := run_of_caller()):
         return None
     context = context_of_caller()
-    if current_framework in context or any(
-        one.is_model_call for one in context.run(list, run._execution.scopes.enclosing())
-    ):
+    around = context.run(list, run._execution.scopes.enclosing())
+    if current_framework in context or any(one.is_model_call for one in around):
         return None  # an adapter or another transport stores the answer, and counts its tokens
     return run
-
-
-def refuse_outside_steps(run: Run) -> None:
-    """A request in a format that the transport cannot store needs a step of the program around it."""
-    if not context_of_caller().run(run._execution.scopes.attempt):
-        raise RunlogError(
-            "bad_request",
-            "DurableTransport cannot store this API of Bedrock, so a new host would get another answer. "
-            "Call it inside run.step, or use Anthropic's Messages without a stream.",
-        )
 
 
 async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
@@ -91,7 +80,8 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
     scopes = execution.shared(Scopes)
     scope, is_silent = scopes.current(), settings.is_silent or scopes.is_in_tool()
-    scope.forget_calls_in(request.text)
+    # A call that is part of a request has a result, also if no tool has run.
+    scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
     owed = scopes.owed([one for one in request.wire(request.body).inputs() if isinstance(one, Result)])
     setup = setup_of(request.body) if request.wire is Anthropic else None
 

@@ -25,6 +25,10 @@ PATIENCE = 1.0
 _MOMENT = 0.02  # the same, when it is known that requests change in this way
 _NAME = re.compile(r"model:(\w{8}):(\w{8}):(\w{8})(?::(\w{8}))?#\d+")
 _ALL_BUT_TIMES = 3  # a result of `_fit`
+_AMBIGUOUS = (
+    "Several requests to a model have the same last user message, and have changed since an earlier host sent "
+    "them. So this host cannot tell their answers apart. Put each call or branch into its own step with run.step."
+)
 
 
 class _Recorded(NamedTuple):
@@ -67,7 +71,7 @@ class Names:
             right, likeness = _fit(taker, owner), _fit(request, taker)
             is_rival = best <= right <= likeness
             if _fit(request, owner) > right or (is_rival and likeness < _ALL_BUT_TIMES):
-                raise _ambiguous()
+                raise RunlogError("steps_diverged", _AMBIGUOUS)
             if is_rival and likeness == _ALL_BUT_TIMES:
                 warn_once(
                     "several requests to a model differ only in their times, so a new host has given them the stored "
@@ -103,7 +107,7 @@ class Names:
             was_parallel = any(step.digests != first.digests and step.call < first.end for step in candidates)
             rivals = (other for other in self._waiting if other != request)
             if was_parallel or any(first in self._candidates(other) for other in rivals):
-                raise _ambiguous()
+                raise RunlogError("steps_diverged", _AMBIGUOUS)
             self._lent.append((first.digests, request))
         self._open.remove(first)
         return first.digests
@@ -112,11 +116,3 @@ class Names:
 def _fit(request: Digests, recorded: Digests) -> int:
     """Returns how many digests agree, from the first."""
     return next((at for at, one in enumerate(request) if one != recorded[at]), len(request))
-
-
-def _ambiguous() -> RunlogError:
-    return RunlogError(
-        "steps_diverged",
-        "Several requests to a model have the same last user message, and have changed since an earlier host sent "
-        "them. So this host cannot tell their answers apart. Put each call or branch into its own step with run.step.",
-    )

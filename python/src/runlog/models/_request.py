@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from .._events import Json, dicts_in
+from .._events import Json, dicts_in, parse_object
 from ._anthropic import Anthropic
 from ._chat import Chat
 from ._gemini import Gemini
@@ -89,11 +89,8 @@ def model_request(request: Any, content: bytes) -> ModelRequest | None:
     if not (known := next((known for end, known in _WIRES.items() if path.endswith(end)), None)):
         return None
     wire, members = known
-    try:
-        body = json.loads(content)
-    except ValueError:
-        return None
-    if not isinstance(body, dict) or not body.keys() & members:
+    body = parse_object(content) or {}
+    if not body.keys() & members:
         return None
     if wire is Anthropic and not ("messages" in body and body.keys() & {"model", "anthropic_version"}):
         return None

@@ -68,9 +68,6 @@ class Responses(Wire):
     def take_whole(self, body: Json) -> None:
         self.take({"type": _ENDS[0], "response": body})
 
-    def is_complete(self) -> bool:
-        return self.is_over
-
     def joined(self) -> list[Json]:
         return [{"type": self._end, "response": self._response}]
 

@@ -43,10 +43,6 @@ class Scope:
     taken: set[str] = field(default_factory=set)
     """The steps of calls that have begun here."""
 
-    def forget_calls_in(self, request: str) -> None:
-        """A call that is part of a request has a result, also if no tool has run."""
-        self.calls = [call for call in self.calls if f'"{call.id}"' not in request]
-
 
 class Scopes:
     """Use it only in the host's event loop."""

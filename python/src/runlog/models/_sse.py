@@ -32,10 +32,6 @@ class Events:
             yield from self._take(line.removeprefix(codecs.BOM_UTF8))
         self._line += rest
 
-    def end(self) -> Iterator[Event]:
-        """Yields the last event, if the server has left out the empty line after it. It may be cut off."""
-        return self.feed(b"\n\n")
-
     def _take(self, line: bytes) -> Iterator[Event]:
         field, _, value = line.partition(b":")
         if field == b"data":

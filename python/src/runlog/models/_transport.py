@@ -14,12 +14,12 @@ from .._options import flag_of, with_checked_methods
 from .._retry import Backoff, Retry
 from .._run import Run
 from .._runtime._calling import in_loop
-from .._runtime._threads import in_thread
+from .._runtime._threads import context_of_caller, in_thread
 from .._times import timeout_of
 from ._caller import wait_for
 from ._clients import Clients
 from ._failures import ModelError, Reply, reply_to, unanswered
-from ._model_step import Exchange, Settings, answer, refuse_outside_steps, run_for_request
+from ._model_step import Exchange, Settings, answer, run_for_request
 from ._request import ModelRequest, is_unread, may_ask_model, model_request
 from ._thinking import EarlierThinking
 
@@ -62,9 +62,8 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
         settings of each request. Equal ones are stored once in a run.
         """
-        if not (
-            transport is None or hasattr(transport, "handle_request") or hasattr(transport, "handle_async_request")
-        ):
+        can_send = hasattr(transport, "handle_request") or hasattr(transport, "handle_async_request")
+        if transport is not None and not can_send:
             raise TypeError(f"DurableTransport takes a transport of httpx or httpx2, not {type(transport).__name__}")
         given = Backoff.of(_RETRY | retry if isinstance(retry, dict) else retry or _RETRY)
         backoff = Backoff(given.attempts, given.delay, given.when or _is_transient)
@@ -166,8 +165,12 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
     if encoding := request.headers.get("content-encoding"):
         content = http.Response(200, headers={"content-encoding": encoding}, content=content).content
     if not (asked := model_request(request, content)):
-        if is_unread(request, content):
-            refuse_outside_steps(run)
+        if is_unread(request, content) and not context_of_caller().run(run._execution.scopes.attempt):
+            raise RunlogError(
+                "bad_request",
+                "DurableTransport cannot store this API of Bedrock, so a new host would get another answer. "
+                "Call it inside run.step, or use Anthropic's Messages without a stream.",
+            )
         return request, None
     is_signed = request.headers.get("authorization", "").startswith("AWS4-")  # that signature covers the body
     if is_signed or not (body := run._execution.shared(EarlierThinking).without_stale(asked.body)):

@@ -45,7 +45,8 @@ class Wire(ABC):
     """Whether the provider has said that no frame follows."""
 
     @abstractmethod
-    def __post_init__(self) -> None: ...
+    def __post_init__(self) -> None:
+        """Begins an empty answer."""
 
     def turn(self) -> tuple[list[str], int]:
         """Returns the texts of the user's last message, and the number of results after it."""
@@ -70,9 +71,9 @@ class Wire(ABC):
     def take_whole(self, body: Json) -> None:
         """Reads an answer without a stream."""
 
-    @abstractmethod
     def is_complete(self) -> bool:
         """Returns whether the stream may end here."""
+        return self.is_over
 
     @abstractmethod
     def joined(self) -> list[Json]:

@@ -1,6 +1,6 @@
 """Turns the answer of a model into events and into the value of its step."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import Any
 
@@ -134,16 +134,15 @@ def last_events(value: Json) -> list[TResponseStreamEvent]:
 
 def usage_of(tokens: Json) -> Usage:
     """Converts recorded tokens to the usage of one request."""
-    cached: Any = {"cached_tokens": tokens.get("cachedInputTokens", 0)}
+    counts = Counter(tokens)
+    cached: Any = {"cached_tokens": counts["cachedInputTokens"], "cache_write_tokens": counts["cacheWriteInputTokens"]}
     return Usage(
         requests=1,
-        input_tokens=tokens.get("inputTokens", 0),
-        input_tokens_details=InputTokensDetails.construct(
-            **cached, cache_write_tokens=tokens.get("cacheWriteInputTokens", 0)
-        ),
-        output_tokens=tokens.get("outputTokens", 0),
-        output_tokens_details=OutputTokensDetails(reasoning_tokens=tokens.get("reasoningTokens", 0)),
-        total_tokens=tokens.get("totalTokens", 0),
+        input_tokens=counts["inputTokens"],
+        input_tokens_details=InputTokensDetails.construct(**cached),
+        output_tokens=counts["outputTokens"],
+        output_tokens_details=OutputTokensDetails(reasoning_tokens=counts["reasoningTokens"]),
+        total_tokens=counts["totalTokens"],
     )
 
 

@@ -9,7 +9,9 @@ from agents import Agent, RunResult, RunState, ToolApprovalItem
 from .._call_ids import logged_id
 from .._cluster._nodes import thread_path
 from .._cluster._reading import read_step_records
-from .._context import Unstorable, apply_changes, changes_between, snapshot
+from .._context._changes import apply_changes, changes_between
+from .._context._snapshot import snapshot
+from .._context._values import Unstorable
 from .._errors import RunlogError
 from .._events import Json
 from .._run import Run

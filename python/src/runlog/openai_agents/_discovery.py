@@ -11,18 +11,6 @@ from agents import Agent, FunctionTool, Handoff
 from ._private import agent_of_handoff, agent_of_tool, function_of
 
 
-def agents_in(agent: Agent[Any]) -> list[Agent[Any]]:
-    """Returns an agent, and all agents to which its tools and handoffs refer."""
-    return [found for found in _reachable(agent) if isinstance(found, Agent)]
-
-
-def tool_names_in(agent: Agent[Any]) -> set[str]:
-    """Returns the names of the tools of these agents, and of the other tools to which their functions refer."""
-    found = _reachable(agent)
-    hosted = {tool.name for one in found if isinstance(one, Agent) for tool in one.tools}
-    return hosted | {one.name for one in found if isinstance(one, FunctionTool)}
-
-
 def team_of(agent: Agent[Any], *, as_tools: bool = True) -> list[Agent[Any]]:
     """Returns an agent, and the agents that it reaches through handoffs and `as_tool`, at any depth."""
     found = [agent]
@@ -40,10 +28,11 @@ def targets_of(handoff: Agent[Any] | Handoff[Any, Any]) -> list[Agent[Any]]:
     known = handoff if isinstance(handoff, Agent) else agent_of_handoff(handoff)
     if isinstance(known, Agent):
         return [known]
-    return [found for found in _reachable(handoff, into_agents=False) if isinstance(found, Agent)]
+    return [found for found in reachable(handoff, into_agents=False) if isinstance(found, Agent)]
 
 
-def _reachable(start: object, *, into_agents: bool = True) -> list[object]:
+def reachable(start: object, *, into_agents: bool = True) -> list[object]:
+    """Returns an agent or a handoff, and all objects to which its tools, handoffs and functions refer."""
     found: list[object] = [start]
     known = {id(start)}
     for one in found:

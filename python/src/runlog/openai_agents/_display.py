@@ -7,7 +7,7 @@ from typing import Any
 from agents import MessageOutputItem, RunResult
 
 from .._call_ids import logged_id
-from .._events import Json, result_event, to_text
+from .._events import Json, as_text, result_event
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_task import perform
@@ -25,11 +25,13 @@ class Display:
         """Until then, readers see nothing of the first answer, and its tools do not begin."""
         self.attempts: dict[str, Attempt] = {}
         """Those of the tools that have begun on this host, by the ids of their calls."""
+        self.held_answers: list[Json] = []
+        """The values of model steps, until the output guardrails have passed them."""
+        self.held_results: dict[str, Json] = {}
+        """The outcomes of tools, until it is known what the model gets."""
         self._execution = execution
         self._unchecked = 0
         self._first_calls: list[asyncio.Task[Any]] = []
-        self._answers: list[Json] = []
-        self._held: dict[str, Json] = {}
         self._awaited: set[str] = set()
         self._denied: set[str] = set()
 
@@ -47,14 +49,6 @@ class Display:
         """Notes the current task if it will wait for guardrails. The SDK forgets it if one of them raises."""
         if not self.input_is_checked.is_set() and (task := asyncio.current_task()):
             self._first_calls.append(task)
-
-    def hold_answer(self, value: Json) -> None:
-        """Keeps the value of a model's step until the output guardrails have passed it."""
-        self._answers.append(value)
-
-    def hold_result(self, call_id: str, outcome: Json) -> None:
-        """Keeps the outcome of a tool until it is known what the model gets."""
-        self._held[call_id] = outcome
 
     def await_results(self, call_ids: set[str], denied: set[str]) -> None:
         """Notes the calls of an earlier run that get their results in this one, and the rejected ones among them."""
@@ -77,7 +71,7 @@ class Display:
     async def finish(self, result: RunResult) -> None:
         """Shows the rest of a run that no guardrail has stopped."""
         await self.show_results(item.raw_item for item in result.new_items if item.type.endswith("output_item"))
-        for value in self._answers:
+        for value in self.held_answers:
             await self._show_answer(value)
         last = result.new_items[-1] if result.new_items else None
         if isinstance(last, MessageOutputItem) and not result.interruptions:  # an error handler can have made it
@@ -89,7 +83,7 @@ class Display:
         """Ends what a run has left open that ends with an exception."""
         for task in self._first_calls:
             task.cancel()
-        await self._show(dict.fromkeys(self._held, _WITHHELD))
+        await self._show(dict.fromkeys(self.held_results, _WITHHELD))
 
     async def time_out(self) -> None:
         """Like `fail`, after a timeout around the run. The SDK has cancelled its tools, and they time out."""
@@ -115,11 +109,10 @@ class Display:
         for call_id, output in outputs.items():
             if self._execution.calls.get(call_id, call_id not in self._awaited):
                 continue
-            held = self._held.pop(call_id, None)
+            held = self.held_results.pop(call_id, None)
             if held and for_the_model(held["output"]) == output:
                 output, metadata = held["output"], held["metadata"]
             else:  # the SDK has made this result without the tool, or in place of its output
                 metadata = {"denied": True} if call_id in self._denied else {"failed": True}
             self._denied.discard(call_id)
-            content = output if isinstance(output, str) else to_text(output)
-            await self._execution.commit([result_event(call_id, content, metadata)])
+            await self._execution.commit([result_event(call_id, as_text(output), metadata)])

@@ -26,21 +26,18 @@ def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> 
 def _durable(invocation: Invocation, guardrail: Any) -> Any:
     label, of_agent = guardrail.get_name(), isinstance(guardrail, InputGuardrail | OutputGuardrail)
 
-    async def check(*arguments: Any) -> Any:
-        return await awaited(guardrail.guardrail_function(*arguments))
-
     async def check_once(*arguments: Any) -> Any:
         wrapper = arguments[0] if of_agent else arguments[0].context
         name = f"%guardrail:{escape(label)}" + ("" if of_agent else f":{escape(wrapper.tool_call_id)}")
         outputs = []
 
         async def work(_: Attempt) -> Json:
-            outputs.append(output := await check(*arguments))
+            outputs.append(output := await awaited(guardrail.guardrail_function(*arguments)))
             verdict = bool(output.tripwire_triggered) if of_agent else output.behavior
             return {"verdict": verdict, **encoded(output.output_info)}
 
         if invocation.caller.ended or await in_loop(invocation.execution.hold.loop, _was_no_step(invocation, name)):
-            return await check(*arguments)
+            return await awaited(guardrail.guardrail_function(*arguments))
         value = await invocation.step(name, work, label=label, context=wrapper.context)
         kind = GuardrailFunctionOutput if of_agent else ToolGuardrailFunctionOutput
         return outputs[0] if outputs else kind(decoded(value, None), value["verdict"])

@@ -93,14 +93,8 @@ def _plain_items(message: Json, thoughts: list[Json]) -> Iterator[Json]:
             yield {"role": "assistant", "content": text} | ({"phase": own["phase"]} if "phase" in own else {})
     for call in message.get("toolCalls") or ():
         own = {name: value for name, value in own_metadata(call).items() if reasoning or name != "id"}
-        name, arguments = call["function"]["name"], call["function"]["arguments"]
-        yield {
-            **own,
-            "type": "function_call",
-            "call_id": provider_id(call),
-            "name": name,
-            "arguments": arguments or "{}",
-        }
+        name, arguments = call["function"]["name"], call["function"]["arguments"] or "{}"
+        yield own | {"type": "function_call", "call_id": provider_id(call), "name": name, "arguments": arguments}
 
 
 def _result_item(call_id: str, result: Json | None) -> Json:

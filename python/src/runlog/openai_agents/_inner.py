@@ -136,14 +136,7 @@ class _InnerModel(Proxy):
             yield event
 
     async def _step(self, request: Request, ask: Ask) -> Json:
-        asked = False
-
-        async def noting(stream: Stream) -> Json:
-            nonlocal asked
-            asked = True
-            return await ask(stream)
-
-        value = await model_step(self._invocation, self.original, request, noting)
+        value, asked = await model_step(self._invocation, self.original, request, ask)
         if not asked and (calls := [item["type"] for item in value["output"] if item["type"] in _CALLS_WITHOUT_STEPS]):
             raise StepInterrupted(f"a host died after the agent had made a {calls[0]}. It may have had its effect")
         return value

@@ -9,7 +9,7 @@ from typing import Any
 from agents import Agent, RunConfig
 
 from .._call_ids import logged_id
-from .._context import keeper_of
+from .._context._keeper import keeper_of
 from .._errors import StepFailed
 from .._events import Json
 from .._runtime._calling import in_loop

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
+from functools import partial
 from operator import attrgetter
 from typing import Any
 
@@ -29,8 +30,8 @@ Request = tuple[tuple[Any, ...], dict[str, Any]]
 """The arguments and the options with which the SDK calls a model."""
 
 
-async def model_step(invocation: Invocation, model: Model, request: Request, ask: Ask) -> Json:
-    """Returns the stored answer of a model call, or makes the call. The caller can have an event loop of its own."""
+async def model_step(invocation: Invocation, model: Model, request: Request, ask: Ask) -> tuple[Json, bool]:
+    """Returns the answer of a model, and whether this host has asked for it. The caller can have its own event loop."""
     execution, name, caller = invocation.execution, f"{invocation.prefix}model", asyncio.get_running_loop()
 
     made: list[Stream] = []
@@ -66,7 +67,7 @@ async def model_step(invocation: Invocation, model: Model, request: Request, ask
 
     value: Json = await in_loop(execution.hold.loop, answer())
     invocation.calls = [item for item in response_of(value).output if item.type == "function_call"]
-    return value
+    return value, bool(made)
 
 
 def _members_of(model: Model, request: Request) -> Json:
@@ -118,13 +119,13 @@ class DurableModel(Proxy):
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         if current_step() is not self._outer:  # a step uses the model of the agent's copy
             return await super().get_response(*arguments, **options)
-        request = (arguments, options)
-        value = await model_step(self._invocation, self.original, request, lambda stream: self._ask(stream, *request))
+        ask = partial(self._ask, arguments, options)
+        value, _ = await model_step(self._invocation, self.original, (arguments, options), ask)
         if value.get("held"):
-            self._display.hold_answer(value)
+            self._display.held_answers.append(value)
         return response_of(value)
 
-    async def _ask(self, stream: Stream, arguments: tuple[Any, ...], options: dict[str, Any]) -> Json:
+    async def _ask(self, arguments: tuple[Any, ...], options: dict[str, Any], stream: Stream) -> Json:
         attempt, checked = current_attempt.get(), self._display.input_is_checked
         assert attempt is not None
         answer, guarded = Answer(attempt, self._invocation.execution), self._invocation.has_output_guardrails

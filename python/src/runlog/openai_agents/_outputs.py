@@ -7,7 +7,7 @@ from agents import FunctionTool, ItemHelpers, ToolOutputFileContent, ToolOutputI
 from openai.types.responses import ResponseFunctionToolCall
 from pydantic_core import to_jsonable_python
 
-from .._context import Unstorable, decode, encode
+from .._context._values import Unstorable, decode, encode
 from .._events import Json, to_bytes, to_text
 
 HELD = "%held"
@@ -17,18 +17,16 @@ _PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
 _MAX_OBJECT_BYTES = 100_000  # a step record shares its room with the changes of the context
 
 
-def has_parts(output: Any) -> bool:
-    """Returns whether an output consists of the SDK's objects for texts, images and files."""
-    parts = output if isinstance(output, list | tuple) else [output]
-    return bool(parts) and all(isinstance(part, _PARTS) for part in parts)
+def parts_of(output: Any) -> list[Any]:
+    """Returns none unless an output consists of the SDK's objects for texts, images and files."""
+    parts = [*output] if isinstance(output, list | tuple) else [output]
+    return parts if all(isinstance(part, _PARTS) for part in parts) else []
 
 
 def storable(tool: FunctionTool, output: Any) -> Any:
     """Returns JSON from which the SDK makes the same input for the model as from the output itself."""
-    if has_parts(output):
-        return [
-            part.model_dump(exclude_none=True) for part in (output if isinstance(output, list | tuple) else [output])
-        ]
+    if parts := parts_of(output):
+        return [part.model_dump(exclude_none=True) for part in parts]
     if getattr(tool, "output_json_schema", None):
         return to_jsonable_python(output)
     try:

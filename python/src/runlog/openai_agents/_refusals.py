@@ -17,7 +17,7 @@ from agents import (
     WebSearchTool,
 )
 
-from ._discovery import agents_in, team_of, tool_names_in
+from ._discovery import reachable, team_of
 from ._invocation import Invocation
 from ._private import may_need_approval
 
@@ -55,8 +55,11 @@ async def checked_names(no_repeat: Collection[str | FunctionTool], agent: Agent[
     names = frozenset(one if isinstance(one, str) else one.name for one in no_repeat)
     if not names:
         return names
-    unknown = {one for one in no_repeat if isinstance(one, str)} - tool_names_in(agent)
-    for one in agents_in(agent):
+    found = reachable(agent)
+    agents = [one for one in found if isinstance(one, Agent)]
+    tools = [tool for one in agents for tool in one.tools] + [one for one in found if isinstance(one, FunctionTool)]
+    unknown = {one for one in no_repeat if isinstance(one, str)} - {tool.name for tool in tools}
+    for one in agents:
         _check_protection(one.tools, names)
         if unknown and one.mcp_servers:
             unknown -= {tool.name for tool in await one.get_mcp_tools(RunContextWrapper(context))}

@@ -17,7 +17,7 @@ from ._answer import tokens_of, usage_of
 from ._guardrails import durable_guardrails
 from ._invocation import Invocation
 from ._layout import METADATA
-from ._outputs import HELD, decoded, encoded, for_the_model, has_parts, storable
+from ._outputs import HELD, decoded, encoded, for_the_model, parts_of, storable
 from ._private import agent_of_tool, sdk_tools, set_usage, tool_state
 from ._state import Paused, dump_state, load_state
 
@@ -82,7 +82,7 @@ class _Call:
         elif isinstance(value, dict) and HELD in value:
             outcome = value[HELD]
             if "paused" not in outcome:
-                display.hold_result(self._id, outcome)
+                display.held_results[self._id] = outcome
         else:
             outcome = {**self._record, "output": value}
             display.has_result(self._id)
@@ -115,7 +115,7 @@ class _Call:
         if repr(stored) != repr(output):
             rest |= encoded(output)
         if not isinstance(stored, str):
-            form = {METADATA: {"parts" if has_parts(output) else "json": True}}
+            form = {METADATA: {"parts" if parts_of(output) else "json": True}}
             attempt.result_metadata = (attempt.result_metadata or {}) | form
         if waiting := self._paused_agent():
             rest["paused"] = dump_state(waiting.to_state())

@@ -69,7 +69,8 @@ class Bench:
         due = min((due for due in dues.values() if due is not None), default=math.inf)
         self._stuck_since = min(self._stuck_since, began) if all_rest and due == math.inf else math.inf
         is_stuck = began > self._stuck_since + _SETTLE_TIME
-        if over := [one for one in trials if dues[one] == math.inf and (is_stuck or _has_ended(one))]:
+        resting = [one for one in trials if dues[one] == math.inf]
+        if over := [one for one in resting if is_stuck or all(run["ended"] for run in one.runs)]:
             self._stuck_since = math.inf
             return dict(zip(over, await asyncio.gather(*map(_ending_of, over)), strict=True))
         if skips := all_rest and due < math.inf:
@@ -84,10 +85,6 @@ class Bench:
                 self._time_left[trial] -= time.monotonic() - began
         late = [trial for trial in trials if self._time_left[trial] <= 0]
         return {trial: f"It still works after {self._timeout:g} s, {trial.place()}." for trial in late}
-
-
-def _has_ended(trial: Trial) -> bool:
-    return all(run["ended"] for run in trial.runs)
 
 
 async def _ending_of(trial: Trial) -> Ending:

@@ -146,9 +146,8 @@ def _failure_of(trial: Trial, ending: Ending, wanted: Report, fixed_keys: Collec
     after = f" after a crash {trial.crash}" if trial.crash else ""
     if isinstance(ending, str):
         return f"The run does not end{after}.\n{ending}"
-    if not (
-        difference := difference_of(ending, wanted, "without a crash" if after else "in the first run", fixed_keys)
-    ):
+    there = "without a crash" if after else "in the first run"
+    if not (difference := difference_of(ending, wanted, there, fixed_keys)):
         return None
     if not after:
         return f"Two runs without a crash differ.\n{difference.text}\n{_SCRIPT_ADVICE}"

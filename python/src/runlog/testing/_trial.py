@@ -183,7 +183,7 @@ class Trial:
         self._changes += 1
         ids = {"runId": f"{self.prefix}run-{len(self._answered)}", "threadId": thread_id}  # a list selects by run id
         input = {name: value for name, value in input.items() if name not in ids}
-        await self.log._asking.ask(ids | {"input": input, "agent": agent, "takeoverMs": 600_000}, None)
+        await self.log._session.asking.ask(ids | {"input": input, "agent": agent, "takeoverMs": 600_000}, None)
 
     async def _answer(self) -> bool:
         """Creates the runs that answer new questions, and returns whether there were any."""
