@@ -151,10 +151,7 @@ def _shows_call(execution: Execution, use: Use, best: list[Expected]) -> bool:
         if (use.distance_to(one)[1] <= extra if lacking or extra else use.distance_to(one) == (0, 0))
     ]
     is_paired = execution.calls.get(call.id) and not _is_recorded(execution, call.step)
-    if is_paired or _differ(rivals) or any(one.answer is not call.answer for one in rivals):
-        return False
-    wanted, given = ({value for _, value in leaves} for leaves in (_leaves(call.arguments), use.leaves))
-    return not wanted or not given or bool(wanted & given)
+    return not is_paired and not _differ(rivals) and all(one.answer is call.answer for one in rivals)
 
 
 def _differ(calls: Iterable[Expected | EarlierCall]) -> bool:
