@@ -105,7 +105,9 @@ it("fetchFor and bindToRun name their run also inside the job of another run", a
   const caller = mock.script({ turns: [{ calls: [{ name: "greet", args: {} }] }] }), add = newQueue();
   const results = await together(users, (user, run) => add(async () => (await say(caller, "Go.", fetchFor(run)), bindToRun(durableTool("greet", () => user), run)({}))));
   assert.deepEqual(results, users.map((user) => [user, "call: greet{}", `tool: ${user}`]));
-  for (const owner of [undefined, null, {}, "run-1"]) assert.throws(() => fetchFor(owner), /must be the run that the agent gets, or the step/);
+  for (const owner of [undefined, null, {}, "run-1"]) {
+    for (const bind of [() => fetchFor(owner), () => bindToRun(say, owner)]) assert.throws(bind, /must be the run that the agent gets, or the step/);
+  }
 });
 
 it("a step names its run, also if the async context has come through another run", async () => {

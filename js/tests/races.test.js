@@ -229,3 +229,15 @@ describe("an inbox whose signal aborts", { concurrency: true }, () => {
     for (const { runId } of [stepped, await log.retry(failed.runId)]) assert.match(JSON.stringify(await log.result(runId)), /No, stop/);
   });
 });
+
+it("a run that only listens is released with a warning, and wakes for a message", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {}), log = runlog(cluster.urls), agent = crypto.randomUUID();
+  t.after(() => log.close());
+  void log.serve(async (run) => [
+    await run.inbox("short", { signal: AbortSignal.timeout(100) }).catch(() => "aborted"), (await run.inbox("long", { signal: run.signal })).length,
+  ], { agent, result: true });
+  const { runId, threadId } = await log.ask({}, { agent });
+  await until("the host warns", () => warn.mock.calls.some((call) => String(call.arguments).includes("only an inbox with a signal")));
+  await log.ask({}, { agent, threadId, onBusy: "enqueue" });
+  assert.deepEqual(await log.result(runId), ["aborted", 1]);
+});

@@ -31,9 +31,9 @@ export function bound(marks, fn) {
 
 /** @type {<F extends (...args: any[]) => any>(fn: F, owner?: unknown) => F} */
 export function bindToRun(fn, owner) {
-  if (typeof fn !== "function") throw wrong("the first argument of bindToRun", "a function", fn);
+  if (typeof fn !== "function") throw wrong("the first argument of bindToRun", "a function", typeof fn);
   if (/Generator/.test(fn.constructor.name)) throw new TypeError("runlog: bindToRun cannot bind a generator. Bind the function that reads it");
-  if (owner !== undefined && typeof owner !== "number") return bound(marksOf("the second argument of bindToRun", owner), fn); // `map` passes a number
+  if (arguments.length > 1 && typeof owner !== "number") return bound(marksOf("the second argument of bindToRun", owner), fn); // `map` passes a number
   if (!callerOf()) throw new TypeError("runlog: give bindToRun the run, or call it inside the agent");
   return bound(currentMarks(), fn);
 }

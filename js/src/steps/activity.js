@@ -1,5 +1,6 @@
 import { RunlogError } from "../error.js";
 import { turn } from "../platform/pause.js";
+import { warnOnce } from "../warnings.js";
 import { Count } from "./count.js";
 /** @import { Hold, Outbox, Task, Timer } from "../types.js" */
 /** @import { Wait } from "./waits.js" */
@@ -33,7 +34,7 @@ export class Activity {
   #loops = 0;
   /** When the agent got a result, if it has called no step since then. */
   #resultAt = -Infinity;
-  /** When the agent last got a result. */
+  /** When the agent last got a result, or began to listen. */
   #progressAt = -Infinity;
   /** The number of steps that earlier hosts have called. */
   replayedSteps = 0;
@@ -110,6 +111,7 @@ export class Activity {
   rest(task, wait) {
     this.#busy.delete(task);
     this.#waits.set(task, wait);
+    if (task.awaited?.signal) this.#progressAt = performance.now();
     this.review();
   }
 
@@ -152,10 +154,12 @@ export class Activity {
     const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
     const isLong = until - this.#hold.clock.now() > shortMs;
     const { aborted: drains } = this.#draining, hasChildren = waits.some(({ call }) => call);
-    const stayMs = hasChildren && !drains && this.replayedSteps > fewSteps ? (claim?.stayMs ?? 0) : 0;
+    const onlyListens = [...this.#waits.keys()].every(({ awaited }) => awaited?.signal); // code outside steps may be about to abort
+    const stayMs = onlyListens ? shortMs : hasChildren && !drains && this.replayedSteps > fewSteps ? (claim?.stayMs ?? 0) : 0;
     const settlesInMs = Math.max(this.#resultAt + afterResultMs, this.#progressAt + stayMs) - performance.now();
     const canSleep = claim !== undefined && this.#busy.size + this.#loops === 0 && !this.#refused && !waits.every(({ unheard }) => unheard);
     if (canSleep && settlesInMs <= 0 && (isLong || drains)) {
+      if (onlyListens) warnOnce("a run is released because only an inbox with a signal is open. If the agent awaits a timer or a limiter, put that into a step");
       const calls = waits.flatMap(({ call }) => call ?? []);
       return this.#release("the run waits", {
         until: until === Infinity ? undefined : this.#hold.clock.toLog(Math.ceil(Math.min(until, this.#hold.clock.now() + longestMs))),
