@@ -6,7 +6,8 @@ import runlog
 import runlog.models
 
 print(*runlog.__all__, *runlog.models.__all__)
-print(*(f"history_for.{parameter}" for parameter in inspect.signature(runlog.models.history_for).parameters))
+for function in (runlog.models.history_for, runlog.models.transport_for):
+    print(*(f"{function.__name__}.{parameter}" for parameter in inspect.signature(function).parameters))
 for cls in (runlog.Client, runlog.Run, runlog.Step, runlog.models.DurableTransport):
     for name in {*dir(cls), *inspect.get_annotations(cls)}:
         print(f"{cls.__name__}.{name}")

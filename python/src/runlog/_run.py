@@ -98,8 +98,8 @@ class Run(Generic[RunInput]):
     scheduled_at: datetime | None
     """In a run that a schedule has created: the time that it stands for, in UTC. The run can start later."""
 
-    def __init__(self, execution: Execution, tenant: Tenant) -> None:
-        self._execution, self._tenant = execution, tenant
+    def __init__(self, execution: Execution, tenant: Tenant | None = None) -> None:
+        self._execution, self._tenant = execution, tenant or Tenant()
         self._declared: AnyAgent | None = None
         hold, in_program = execution.hold, self._tenant.in_program
         self.run_id, self.thread_id, self.epoch = in_program(hold.run_id), in_program(hold.thread_id), hold.epoch

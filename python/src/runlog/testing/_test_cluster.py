@@ -8,7 +8,6 @@ import subprocess
 import tempfile
 import weakref
 from collections.abc import Generator
-from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from datetime import timedelta
 from typing import Any
 
@@ -22,7 +21,7 @@ LONGEST_SKIP = 400 * 86_400
 _HINT = "Run `pip install runlog-cli`, put runlog on the PATH, or name the program in RUNLOG_BINARY"
 
 
-class TestCluster(AbstractContextManager["TestCluster"], AbstractAsyncContextManager["TestCluster"]):
+class TestCluster:
     """A node for a test. It ends with `stop`, with its `with` or `async with` block, or with the process."""
 
     __test__ = False  # pytest would collect it
@@ -80,8 +79,14 @@ class TestCluster(AbstractContextManager["TestCluster"], AbstractAsyncContextMan
     def __await__(self) -> Generator[Any, None, "TestCluster"]:
         return self.__aenter__().__await__()
 
+    async def __aenter__(self) -> "TestCluster":
+        return self
+
     async def __aexit__(self, *_: object) -> None:
         await self.stop()
+
+    def __enter__(self) -> "TestCluster":
+        return self
 
     def __exit__(self, *_: object) -> None:
         try:
