@@ -16,12 +16,26 @@ const (
 	ChangeEnded           ChangeKind = "ended"   // ended otherwise
 )
 
+// The edits: changes of what is stored, which say nothing about the work on a run. They have no status, and begin with
+// [LevelChanges].
+const (
+	ChangeDeleted       ChangeKind = "deleted"
+	ChangePurged        ChangeKind = "purged"        // by retention
+	ChangeUpdated       ChangeKind = "updated"       // it has other metadata, or is kept for another time
+	ChangeThreadUpdated ChangeKind = "threadUpdated" // it is the newest run of a thread that has other metadata
+)
+
+// IsEdit reports whether the kind is a deletion, a purge or a patch.
+func (k ChangeKind) IsEdit() bool {
+	return k == ChangeDeleted || k == ChangePurged || k == ChangeUpdated || k == ChangeThreadUpdated
+}
+
 // Change is one message of the stream of changes: the run directly after the change. Its JSON is part of the API.
 type Change struct {
 	Change   ChangeKind `json:"change"`
 	RunID    RunID      `json:"runId"`
 	ThreadID ThreadID   `json:"threadId"`
-	Status   Status     `json:"status"`
+	Status   Status     `json:"status,omitempty"`
 	Epoch    Epoch      `json:"epoch"`
 	Holder   HolderID   `json:"holder,omitempty"`
 	Tail     Offset     `json:"tail"`

@@ -90,6 +90,7 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		&PutSchedule{ID: "s", Plan: SchedulePlan{Cron: "@daily", Input: []byte(`{}`), Limit: Limit{"k", 2}}, Paused: ptr(false)}, DeleteSchedule{"s"},
 		&FireSchedule{ID: "s", Version: 3, Next: Time(n)}, &FireSchedule{ID: "s", Run: &CreateRun{Run: run, Thread: "t", Job: Job{KeepWaiting: true}}},
 		GiveBack{run, e, Instance{1}, "m"}, FailGivenBack{run, e, n, 9},
+		&Conditional{Condition{Run: run, Tail: &n}, DeleteRun{run}},
 		TimeOut{run}, CreateRun{Run: run, Thread: "t", Caller: "c", TimeoutMs: 5, DeferOn: EveryEnd},
 		CreateRun{Run: run, Thread: "t", Retry: true, Force: true, Deferred: []DeferredChild{{Run: "d", Started: genEvent().Draw(t, "started"), Limit: Limit{"k", 2}, On: 3}}},
 	}).Draw(t, "lease command")
@@ -150,6 +151,8 @@ func TestEntryGolden(t *testing.T) {
 
 		"give_back":       GiveBack{"r1", 3, InstanceOf("i"), "no step a#1"},
 		"fail_given_back": FailGivenBack{"r1", 3, 300, 4096},
+
+		"conditional": &Conditional{Condition{Stream: "s", Tail: ptr(Offset(3)), Exists: true, Versions: []StreamVersion{{"g", 3, true}}}, DeleteStream{"s"}},
 
 		"time_out": TimeOut{"r1"},
 		"create_ending_run": CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, SentAt: 9, TimeoutMs: 5000, DeferOn: 4, Force: true,
@@ -277,7 +280,7 @@ func TestRefusalsRoundTrip(t *testing.T) {
 		&Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, &TooLarge{What: "w", Limit: 1}, &OffsetOutOfRange{Offset: 9, Tail: 3},
 		&InterruptNotPending{InterruptID: "i", Status: InterruptResolved, ByRunID: "r"}, &KeyNotFound{},
 		&NotReady{Wait: &Wait{For: WaitTime, Until: 5}, Agent: "a"}, &QueueFull{Limit: 100},
-		&NotRetryable{RetryLaterStep, "refund#1", "child"}, &ThreadNotFound{}, &ScheduleNotFound{}, &AnswerForbidden{InterruptID: "i", Member: "agent", Needs: Grant{May: []Verb{MayWrite}, Thread: "t"}},
+		&NotRetryable{RetryLaterStep, "refund#1", "child"}, &ThreadNotFound{}, &PreconditionFailed{}, &ScheduleNotFound{}, &AnswerForbidden{InterruptID: "i", Member: "agent", Needs: Grant{May: []Verb{MayWrite}, Thread: "t"}},
 	}
 	full = append(full, fullStreamRefusals()...)
 	full = append(full, fullSubscriptionRefusals()...)

@@ -10,11 +10,13 @@ type RunFilter struct {
 	Until    *Time  // only runs that started before this time
 	Agent    AgentName
 	Metadata Labels
+
+	ThreadPrefix string // of the id of the run's thread
 }
 
 // Readable lists the runs that a caller may read. The zero value contains no run.
 type Readable struct {
-	Prefixes []string // of run ids
+	Prefixes []string // of the ids of runs, or of their threads
 	Threads  []ThreadID
 	Runs     []RunID
 }

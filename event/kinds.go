@@ -112,6 +112,8 @@ const (
 
 	KindGiveBack      Kind = 160
 	KindFailGivenBack Kind = 161
+
+	KindConditional Kind = 170
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -229,6 +231,8 @@ var kinds = [...]kind{
 
 	KindGiveBack:      {name: "GiveBack", level: LevelJobs, decode: decodeGiveBack, cost: divergenceCost, repeatable: always},
 	KindFailGivenBack: {name: "FailGivenBack", level: LevelJobs, decode: decodeFailGivenBack, cost: divergenceCost},
+
+	KindConditional: {name: "Conditional", level: LevelChanges, grows: true}, // conditional.go adds its functions
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

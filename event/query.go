@@ -1,6 +1,9 @@
 package event
 
-import "errors"
+import (
+	"errors"
+	"strings"
+)
 
 // ErrBadCursor says that a cursor does not come from a list.
 var ErrBadCursor = errors.New("not a cursor of a listing")
@@ -54,6 +57,16 @@ type RunQuery struct {
 	Limit           int    // 0: DefaultRunLimit; at most MaxRunLimit
 	Cursor          string // RunPage.NextCursor of the previous page
 	Summary         bool   // add Run.Summary to each run
+	ThreadPrefix    string // of the id of the run's thread
+	// GrantedPrefix is a prefix of the run id or of the thread id. A node takes it from the caller's grants. Clients do not
+	// send it.
+	GrantedPrefix string
+}
+
+// HasPrefixes reports whether the ids of a run and of its thread have the prefixes of the query.
+func (q *RunQuery) HasPrefixes(run RunID, thread ThreadID) bool {
+	return strings.HasPrefix(string(run), q.Prefix) && strings.HasPrefix(string(thread), q.ThreadPrefix) &&
+		(strings.HasPrefix(string(run), q.GrantedPrefix) || strings.HasPrefix(string(thread), q.GrantedPrefix))
 }
 
 // LeaseStateNone selects runs without a lease in a [RunQuery].

@@ -307,6 +307,7 @@ var refusals = map[string]func() Refusal{
 	CodeKeyNotFound:         func() Refusal { return new(KeyNotFound) },
 	CodeNotReady:            func() Refusal { return new(NotReady) },
 	CodeForbidden:           func() Refusal { return new(AnswerForbidden) },
+	CodePreconditionFailed:  func() Refusal { return new(PreconditionFailed) },
 	CodeThreadNotFound:      func() Refusal { return new(ThreadNotFound) },
 	CodeScheduleNotFound:    func() Refusal { return new(ScheduleNotFound) },
 	CodeNotRetryable:        func() Refusal { return new(NotRetryable) },

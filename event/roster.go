@@ -58,6 +58,9 @@ type Roster struct {
 	// Level is the highest level that all members can apply. 0 means LevelRuns.
 	Level   Level
 	Members []ClusterMember // in order of ID
+	Eras    []Era           // one for each restore, the oldest first
+	// Refounded says that the next leader begins an era.
+	Refounded bool
 }
 
 // Member returns the member of that id.
@@ -80,7 +83,7 @@ type DropMember struct{ ID string }
 type RaiseLevel struct{ Level Level }
 
 // Refound gives the cluster a new id and an empty roster. It is used when a cluster continues with the state of one
-// node, so that the two clusters cannot be confused.
+// node, so that the two clusters cannot be confused. From [LevelChanges] on, its first leader then begins an [Era].
 type Refound struct{ ClusterID string }
 
 // Kind returns the command's number.

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -21,7 +22,7 @@ func TestListings(t *testing.T) {
 		for i := range rapid.IntRange(1, 30).Draw(t, "runs") {
 			id := event.RunID(fmt.Sprintf("%s-%d", pick("a", "ab", "b"), i))
 			ids = append(ids, id)
-			m.do(t, event.CreateRun{Run: id, Thread: event.ThreadID(pick("t", "u")), Parent: event.RunID(pick("", "p", "q")),
+			m.do(t, event.CreateRun{Run: id, Thread: event.ThreadID(pick("t", "tu", "u", "ab", string(id))), Parent: event.RunID(pick("", "p", "q")),
 				Holder: event.HolderID(pick("", "h", "g")), LeaseMs: 1500, Started: ptr(ev(t, started))})
 			switch r, _ := m.Run(ctxOf(t), id); pick("", "end", "fail", "lapse", "release", "flush", "delete") {
 			case "end":
@@ -43,6 +44,7 @@ func TestListings(t *testing.T) {
 		q := event.RunQuery{
 			Status: event.Status(pick("", "", "running", "completed", "cancelled")), Lease: event.LeaseState(pick("", "", "held", "lapsed", "released", "none")),
 			Holder: event.HolderID(pick("", "", "h")), ThreadID: event.ThreadID(pick("", "", "t")), ParentRunID: event.RunID(pick("", "", "p")),
+			ThreadPrefix: pick("", "", "t", "a"), GrantedPrefix: pick("", "", "a", "ab", "t"),
 			Prefix: pick("", "", "a", "ab"), Ascending: rapid.Bool().Draw(t, "ascending"), Limit: rapid.IntRange(1, 7).Draw(t, "limit"),
 		}
 		var want, got []event.RunID
@@ -91,5 +93,6 @@ func listed(r *event.Run, q *event.RunQuery) bool {
 	}
 	return (q.Status == "" || q.Status == r.Status) && (q.Lease == "" || q.Lease == lease) && (q.Holder == "" || q.Holder == holder) &&
 		(q.ThreadID == "" || q.ThreadID == r.ThreadID) && (q.ParentRunID == "" || q.ParentRunID == r.ParentRunID) &&
-		len(r.RunID) >= len(q.Prefix) && string(r.RunID[:len(q.Prefix)]) == q.Prefix
+		strings.HasPrefix(string(r.RunID), q.Prefix) && strings.HasPrefix(string(r.ThreadID), q.ThreadPrefix) &&
+		strings.Contains(" "+string(r.RunID)+" "+string(r.ThreadID), " "+q.GrantedPrefix)
 }

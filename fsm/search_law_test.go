@@ -240,14 +240,18 @@ func (c *conversations) caller() event.Readable {
 }
 
 func mayRead(may event.Readable, r *event.Run) bool {
-	return slices.ContainsFunc(may.Prefixes, func(p string) bool { return strings.HasPrefix(string(r.RunID), p) }) ||
+	return slices.ContainsFunc(may.Prefixes, func(p string) bool {
+		return strings.HasPrefix(string(r.RunID), p) || strings.HasPrefix(string(r.ThreadID), p)
+	}) ||
 		slices.Contains(may.Threads, r.ThreadID) || slices.Contains(may.Runs, r.RunID)
 }
 
 func (c *conversations) filter() (f event.RunFilter) {
 	moment := rapid.Map(rapid.Uint64Range(0, c.m.Applied()), func(i uint64) *event.Time { return new(event.Time(1000 + i)) })
-	for _, name := range rapid.SliceOfN(rapid.SampledFrom(strings.Fields("prefix thread status tool since until")), 0, 2).Draw(c.t, "filters") {
+	for _, name := range rapid.SliceOfN(rapid.SampledFrom(strings.Fields("prefix threadPrefix thread status tool since until")), 0, 2).Draw(c.t, "filters") {
 		switch name {
+		case "threadPrefix":
+			f.ThreadPrefix = pickOne(c.t, "a", "b:")
 		case "prefix":
 			f.Prefix = pickOne(c.t, "a", "b:id")
 		case "thread":
@@ -287,7 +291,8 @@ func (c *conversations) read() (all []shownRun) {
 
 // selected reports whether a filter selects the run, if its tool is ignored.
 func (r *shownRun) selected(f event.RunFilter) bool {
-	return strings.HasPrefix(string(r.RunID), f.Prefix) && cmp.Or(f.ThreadID, r.ThreadID) == r.ThreadID && cmp.Or(f.Status, r.Status) == r.Status &&
+	return strings.HasPrefix(string(r.RunID), f.Prefix) && strings.HasPrefix(string(r.ThreadID), f.ThreadPrefix) &&
+		cmp.Or(f.ThreadID, r.ThreadID) == r.ThreadID && cmp.Or(f.Status, r.Status) == r.Status &&
 		(f.Since == nil || r.StartedAt >= *f.Since) && (f.Until == nil || r.StartedAt < *f.Until)
 }
 

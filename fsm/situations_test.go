@@ -61,6 +61,12 @@ func situations(t tb) []situation {
 		commands: slices.Concat(answered, commands{batch(t, "answer", finished), event.DeleteRun{Run: "answer"}, waitForChild}),
 		want:     "waits for host",
 	}, {
+		name: "a caller wakes when its child's question is deleted with another run",
+		commands: slices.Concat(childAsks, commands{
+			waitForChild, event.CreateRun{Run: "other", Thread: thread, Started: begins}, batch(t, "other", asks("q")), event.DeleteRun{Run: "other"}, look("main"),
+		}),
+		want: "waits for host", since: event.LevelChanges, before: "waits for calls",
+	}, {
 		name: "a question stays closed after a cancel, also if the caller is deleted",
 		commands: slices.Concat(answered, commands{
 			acquire("answer"), event.CancelRun{Run: "main"}, write("main", finished), event.DeleteRun{Run: "main"}, write("answer", failed), answerAgain,

@@ -203,6 +203,12 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.AcquireLease{Run: "g", Holder: "h", LeaseMs: 1000},
 		event.GiveBack{Run: "g", Epoch: 1, Instance: event.InstanceOf("i"), Message: "no step a#1"},
 		event.FailGivenBack{Run: "g", Epoch: 1, Tail: 1, MaxBytes: 4096})
+	add(event.RaiseLevel{Level: event.LevelChanges},
+		&event.Conditional{If: event.Condition{Run: "g", Exists: true}, Command: event.PatchRun{Run: "g", Patch: []byte(`{"a":1}`)}},
+		event.PatchThread{Thread: "g", Patch: []byte(`{"a":1}`)},
+		event.DeleteRun{Run: "g"},
+		event.Refound{ClusterID: "restored"},
+		event.LeaderStart{Term: 2})
 	return steps
 }
 

@@ -13,6 +13,10 @@ func exceeds(command []byte, level event.Level) bool {
 	if event.Kind(command[0]).Level() > level {
 		return true
 	}
+	if event.Kind(command[0]) == event.KindConditional {
+		c, err := event.DecodeCommand(command)
+		return err != nil || exceeds(event.AppendCommand(nil, c.(*event.Conditional).Command), level)
+	}
 	if level < event.LevelRetries && bytes.Contains(command, []byte(event.NeedsKey)) && slices.ContainsFunc(eventsOf(command), needsWrite) {
 		return true // older versions would let everybody answer
 	}

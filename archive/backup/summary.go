@@ -121,7 +121,9 @@ func timesOf(decoder *logDecoder, objects downloads, o logName) (first, write ev
 
 // isWrite reports whether a command is a client's change of runs, threads or streams.
 func isWrite(c event.Command) bool {
-	switch c.(type) {
+	switch c := c.(type) {
+	case *event.Conditional:
+		return isWrite(c.Command)
 	case event.DeleteRun:
 		return c != event.DeleteRun{} // nodes write the empty command when they erase their files
 	case *event.Append, event.CreateRun, event.PatchRun, event.CancelRun, event.PatchThread, event.DeleteThread,

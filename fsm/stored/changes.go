@@ -65,3 +65,11 @@ func (c *ChangeLog) Trim(now event.Time) {
 	}
 	c.hours, c.First = hours, hours[0].first
 }
+
+// SkipChanges empties the stream of changes, and lets it continue n offsets after its tail.
+func (o *Overlay) SkipChanges(n event.Offset) {
+	c := &o.Meta.Changes
+	c.Tail += n
+	c.First, c.hours = c.Tail, nil
+	delete(o.Chunks, ChangesID)
+}

@@ -82,6 +82,9 @@ func NewStreamID(index uint64, position int) (s StreamID) {
 	return s
 }
 
+// Index returns the index of the entry that has created the stream.
+func (s StreamID) Index() uint64 { return binary.BigEndian.Uint64(s[:8]) }
+
 // String returns the id in hex.
 func (s StreamID) String() string { return hex.EncodeToString(s[:]) }
 

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/places"
@@ -232,7 +231,7 @@ func (o *OpenRuns) Matching(q *event.RunQuery, agents *event.Agents) (runs []*Op
 	waitOf := o.Waits(agents)
 	for _, e := range o.Order {
 		switch {
-		case e.Gone, !strings.HasPrefix(string(e.ID), q.Prefix), q.Holder != "" && e.holder != q.Holder, !MatchesLease(e.lease, q.Lease):
+		case e.Gone, !q.HasPrefixes(e.ID, e.thread.ID), q.Holder != "" && e.holder != q.Holder, !MatchesLease(e.lease, q.Lease):
 		case q.Wait != "" && waitOf(e) != q.Wait, q.Agent != "" && e.dispatch.OrZero().Agent != q.Agent:
 		default:
 			runs = append(runs, e)

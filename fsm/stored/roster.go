@@ -11,14 +11,27 @@ func (o *Overlay) SetRoster(r *event.Roster, size int) {
 	o.roster = r
 }
 
-const rosterVersion = 1
+const (
+	rosterVersion     = 1
+	rosterVersionEras = 2 // written after a restore: only clusters of event.LevelChanges have it
+)
 
 var rosterKey = []byte{keyRoster}
 
 // EncodeRoster returns the stored form.
 func EncodeRoster(r *event.Roster) []byte {
 	var e Encoder
-	e.Byte(rosterVersion)
+	if r.Refounded || len(r.Eras) > 0 {
+		e.Byte(rosterVersionEras)
+		e.Flag(r.Refounded)
+		e.Uvarint(uint64(len(r.Eras)))
+		for _, era := range r.Eras {
+			e.Uvarint(era.Number)
+			e.Uvarint(era.Index)
+		}
+	} else {
+		e.Byte(rosterVersion)
+	}
 	e.Uvarint(uint64(r.Level))
 	e.Uvarint(uint64(len(r.Members)))
 	for _, m := range r.Members {
@@ -32,10 +45,18 @@ func EncodeRoster(r *event.Roster) []byte {
 
 func decodeRoster(b []byte) (*event.Roster, error) {
 	d := Decoder{encoding.Read(b)}
-	if v := d.Byte(); v != rosterVersion {
-		return nil, unknownVersion("the roster", v, rosterVersion)
+	r := new(event.Roster)
+	switch v := d.Byte(); v {
+	case rosterVersion:
+	case rosterVersionEras:
+		r.Refounded = d.Flag()
+		for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {
+			r.Eras = append(r.Eras, event.Era{Number: d.Uvarint(), Index: d.Uvarint()})
+		}
+	default:
+		return nil, unknownVersion("the roster", v, rosterVersionEras)
 	}
-	r := &event.Roster{Level: event.Level(d.Uvarint())}
+	r.Level = event.Level(d.Uvarint())
 	for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {
 		r.Members = append(r.Members, event.ClusterMember{ID: d.Text(), DirID: d.Text(), HTTP: d.Text(), Voter: d.Flag()})
 	}

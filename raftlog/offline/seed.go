@@ -54,8 +54,8 @@ func Seed(cfg SeedConfig) (err error) {
 	if cfg.ForgetKeys {
 		more = append(more, event.ForgetKeys{})
 	}
-	if cfg.Paused { // the state can be from an older cluster, but each new member is restored by a build with this level
-		more = append(more, event.RaiseLevel{Level: event.LevelJobs}, event.PauseAgents{Paused: true})
+	if cfg.Paused {
+		more = append(more, event.PauseAgents{Paused: true})
 	}
 	return appendEntries(s, cfg.Index, cfg.Term+1, refoundEntry(cfg.ClusterID, more...))
 }

@@ -123,7 +123,7 @@ func (e *exporter) exportUntil(ctx context.Context, until event.Offset) error {
 		case err != nil:
 			return err
 		case from < page.First:
-			e.logger.Warn("runs that ended more than a day ago were not exported", "changes", page.First-from)
+			e.logger.Warn("runs that ended more than a day ago or before a restore are no longer exported")
 			e.advance(page.First)
 		case len(page.Changes) == 0:
 			return nil

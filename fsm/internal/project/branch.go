@@ -141,6 +141,7 @@ func byCreation(a, b *state.RunRead) int { return slices.Compare(a.Run.SID[:], b
 // NewestBranch returns the transcript of the branch that ends at a cursor of a thread. It is nil if that branch has all
 // runs up to there, or if its beginning is missing. The caller owns the fold.
 func (rd *ProjectionReader) NewestBranch(ctx context.Context, thread event.ThreadID, end event.ThreadCursor) (projection.Fold, error) {
+	end.Ordinal = end.Ordinal.Place()
 	for tries := 0; ; tries++ {
 		fold, err := rd.newestBranchOnce(ctx, thread, end)
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {

@@ -16,6 +16,7 @@ import (
 //
 // If the cursor's run was deleted since the view, the error is [event.ErrRunNotFound].
 func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.ThreadID, before event.ThreadCursor) (transcript projection.Fold, release func(), err error) {
+	before.Ordinal = before.Ordinal.Place()
 	var kept *threadTranscripts
 	var archived bool
 	if err := rd.state.Look(func() error { kept, archived = rd.cache.transcripts, rd.state.Archive.Packs > 0; return nil }); err != nil {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"strings"
 
@@ -86,7 +85,7 @@ func matches(r *stored.Run, q *event.RunQuery) bool {
 		q.Holder != "" && r.Holder != q.Holder,
 		q.ThreadID != "" && r.Thread != q.ThreadID,
 		q.ParentRunID != "" && r.Parent != q.ParentRunID,
-		!strings.HasPrefix(string(r.ID), q.Prefix),
+		!q.HasPrefixes(r.ID, r.Thread),
 		!stored.MatchesLease(r.Lease, q.Lease),
 		q.Agent != "" && r.Agent() != q.Agent,
 		q.Caller != "" && r.Dispatch.OrZero().Caller != q.Caller,
@@ -110,7 +109,8 @@ func openOnly(q *event.RunQuery) bool {
 type lister struct {
 	after     stored.StreamID
 	ascending bool
-	prefix    string                          // of the ids
+	query     *event.RunQuery
+	lookup    prefixLookup
 	over      map[stored.StreamID]*stored.Run // changed since the last flush: copies; nil if deleted or no match
 	fresh     []stored.StreamID               // keys of over, in the order of the iteration
 	index     []byte                          // the prefix of Badger's index; each key ends with the stream id
@@ -121,28 +121,15 @@ type lister struct {
 	*stored.View
 }
 
-// Ids are sorted by name, but lists are in order of creation. If few ids have the prefix of a list, it sorts them.
-// Otherwise it iterates over an index and skips runs without the prefix. When it has skipped too many, it sorts all ids
-// with the prefix after all. So the cost does not depend on how many other runs there are. To skip a run of the index of
-// all runs costs less, because this index contains the heads.
-const (
-	fewPrefixed     = 200
-	maxSkippedHeads = 1000
-	maxSkipped      = 200
-)
-
-// errManyPrefixed says that more ids have a prefix than were wanted.
-var errManyPrefixed = errors.New("fsm: many ids have the prefix")
-
 func newLister(s *state.State, q *event.RunQuery, after stored.StreamID, among map[event.RunID]event.Epoch) (*lister, error) {
-	l := &lister{after: after, ascending: q.Ascending, prefix: q.Prefix, over: make(map[stored.StreamID]*stored.Run), index: []byte{stored.KeyHead}}
+	l := &lister{after: after, ascending: q.Ascending, query: q, lookup: lookupOf(q), over: make(map[stored.StreamID]*stored.Run), index: []byte{stored.KeyHead}}
 	var few fewRuns
 	var err error
 	switch {
 	case among != nil:
 		err = l.name(s, among)
-	case q.Prefix != "":
-		few, err = findFew(s, q.Prefix)
+	case l.lookup.prefix != "" && q.ThreadID == "":
+		few, err = findFew(s, l.lookup)
 	}
 	if err != nil {
 		return nil, err
@@ -243,17 +230,14 @@ type fewRuns struct {
 }
 
 // findFew looks up the runs with a prefix, if they are few. The caller closes the view.
-func findFew(s *state.State, prefix string) (few fewRuns, err error) {
+func findFew(s *state.State, lookup prefixLookup) (few fewRuns, err error) {
 	if err = s.Look(func() error { few.view = s.View(); return nil }); err != nil {
 		return few, err
 	}
-	few.sids, err = prefixed(few.view.Txn, prefix, fewPrefixed)
-	if err != nil {
+	var whole bool
+	if few.sids, whole, err = lookup.find(few.view, fewPrefixed); !whole {
 		few.view.Close()
 		few.view = nil
-	}
-	if errors.Is(err, errManyPrefixed) {
-		err = nil
 	}
 	return few, err
 }
@@ -286,7 +270,7 @@ func (l *lister) pick(s *state.State, q *event.RunQuery, few fewRuns) error {
 func (l *lister) name(s *state.State, among map[event.RunID]event.Epoch) error {
 	l.listed = true
 	for id := range among {
-		if !strings.HasPrefix(string(id), l.prefix) {
+		if !strings.HasPrefix(string(id), l.query.Prefix) {
 			continue
 		}
 		err := s.Look(func() error {
@@ -322,27 +306,6 @@ func (l *lister) choose(open *stored.OpenRuns, agents *event.Agents, q *event.Ru
 	case q.Status != "":
 		l.index = []byte{stored.KeyStatus, stored.NumberOf(stored.Statuses, q.Status)}
 	}
-}
-
-// prefixed returns the runs in Badger whose ids have the prefix, in order of creation. If there are more than most, the
-// error is errManyPrefixed.
-func prefixed(txn *badger.Txn, prefix string, most int) (sids []stored.StreamID, err error) {
-	err = badgerdb.Scan(txn, append([]byte{stored.KeyName}, prefix...), func(_, value []byte) error {
-		if len(sids) == most {
-			return errManyPrefixed
-		}
-		n, err := stored.DecodeName(value)
-		if err == nil && !n.Deleted {
-			sids = append(sids, n.SID)
-		}
-		return err
-	})
-	sortSIDs(sids)
-	return sids, err
-}
-
-func sortSIDs(sids []stored.StreamID) {
-	slices.SortFunc(sids, func(a, b stored.StreamID) int { return bytes.Compare(a[:], b[:]) })
 }
 
 // order sorts the runs in memory, and removes those that the cursor has passed.
@@ -414,25 +377,25 @@ func (l *lister) each(ctx context.Context, f func(*stored.Run) bool) error {
 		switch {
 		case err != nil:
 		case r == nil: // deleted
-			if l.prefix != "" {
+			if l.lookup.prefix != "" {
 				skips--
 			}
 		case l.beyond(r):
 			more = false
-		case !strings.HasPrefix(string(r.ID), l.prefix):
+		case !l.query.HasPrefixes(r.ID, r.Thread):
 			skips--
 		default:
 			more = f(r)
 		}
 		return err == nil && more && (l.listed || skips > 0)
 	}
-	if !l.listed {
-		l.walk(visit)
-		if err == nil && more && skips <= 0 {
-			l.listed = true
-			if l.sids, err = prefixed(l.Txn, l.prefix, math.MaxInt); !l.ascending {
-				slices.Reverse(l.sids)
-			}
+	for allowed := skips; !l.listed && err == nil; allowed *= 4 {
+		skips = allowed
+		if l.walk(visit); err != nil || !more || skips > 0 {
+			break
+		}
+		if l.sids, l.listed, err = l.lookup.find(l.View, allowed*idsPerSkip); !l.ascending {
+			slices.Reverse(l.sids)
 		}
 	}
 	for _, s := range l.sids {

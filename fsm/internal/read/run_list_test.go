@@ -23,7 +23,7 @@ func TestPrefixAmongManyRuns(t *testing.T) {
 			var group []event.Command
 			for i := first; i < min(n, first+500); i++ {
 				id := event.RunID(fmt.Sprintf("%s%d-%d", prefix, len(want), i))
-				group = append(group, event.CreateRun{Run: id, Thread: event.ThreadID(id), Started: new(machinetest.Event(t, machinetest.Started))})
+				group = append(group, event.CreateRun{Run: id, Thread: event.ThreadID(fmt.Sprint("of-", prefix, i/2)), Started: new(machinetest.Event(t, machinetest.Started))})
 				if i%3 == 0 {
 					group = append(group, machinetest.Append(t, id, machinetest.Finished))
 				}
@@ -39,9 +39,12 @@ func TestPrefixAmongManyRuns(t *testing.T) {
 	create("acme:", 100)
 	create("other:", read.MaxSkippedHeads+100)
 	m.FlushNow(t)
+	for indexThreads(t, m, 1000) {
+	}
 	create("acme:", 3)
 	for _, q := range []event.RunQuery{
 		{Prefix: "acme:"}, {Prefix: "acme:", Ascending: true}, {Prefix: "acme:", Status: event.StatusCompleted}, {Prefix: "acme:", Status: event.StatusRunning},
+		{ThreadPrefix: "of-acme:"}, {GrantedPrefix: "of-acme:", Ascending: true}, {GrantedPrefix: "acme:", Status: event.StatusCompleted},
 	} {
 		q.Limit = event.MaxRunLimit
 		var got []event.RunID

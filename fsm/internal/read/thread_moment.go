@@ -114,7 +114,7 @@ func (t *ThreadMoment) cursor() (event.ThreadCursor, error) {
 		if err != nil || r == nil {
 			return event.ThreadCursor{}, err
 		}
-		return event.ThreadCursor{Ordinal: r.Ordinal, Offset: r.Tail}, nil
+		return event.ThreadCursor{Ordinal: ordinalOf(t.state, r), Offset: r.Tail}, nil
 	}
 	if t.head.Next == 0 {
 		return event.ThreadCursor{}, nil
@@ -122,15 +122,15 @@ func (t *ThreadMoment) cursor() (event.ThreadCursor, error) {
 	last := t.head.Next - 1
 	r, err := t.at(last)
 	if err != nil || r == nil {
-		return event.ThreadCursor{Ordinal: t.head.Next}, err
+		return event.ThreadCursor{Ordinal: futureOrdinal(t.state, t.head.Next)}, err
 	}
-	end := event.ThreadCursor{Ordinal: last, Offset: r.Tail}
+	end := event.ThreadCursor{Ordinal: ordinalOf(t.state, r), Offset: r.Tail}
 	for r.Dispatch.Unheard() && r.Ordinal > 0 {
 		if r, err = t.at(r.Ordinal - 1); err != nil || r == nil {
 			return end, err
 		}
 	}
-	return event.ThreadCursor{Ordinal: r.Ordinal, Offset: r.Tail}, nil
+	return event.ThreadCursor{Ordinal: ordinalOf(t.state, r), Offset: r.Tail}, nil
 }
 
 // Each calls f with the thread's runs, the newest first, until f returns false. With head, it uses only the chain of

@@ -25,7 +25,7 @@ func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, af
 	at := after
 	var ahead ThreadPrefetch
 	for maxRecords > 0 && maxBytes > 0 {
-		s, left, err := rd.state.ReadPlace(id, at.Ordinal)
+		s, left, err := rd.state.ReadPlace(id, at.Ordinal.Place())
 		if err != nil || s == nil && left == nil {
 			return page, rd.state.NoteDamage(err)
 		}
@@ -44,6 +44,7 @@ func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, af
 			page.Next = at
 			continue
 		}
+		at.Ordinal = ordinalOf(rd.state, s.Run)
 		if s.Run.Dispatch.Unheard() { // it was skipped, because a queued run comes after an open one
 			if CompareCursors(page.Next, event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.Run.Tail}) < 0 && s.Run.Ended() {
 				page.Next = event.ThreadCursor{Ordinal: at.Ordinal, Offset: s.Run.Tail}
@@ -95,17 +96,17 @@ func (rd *ThreadReader) nextRun(ctx context.Context, id event.ThreadID, from eve
 	next := from
 	err := rd.state.Look(func() error {
 		t, err := rd.state.FindThread(id)
-		next = max(from, t.Next)
+		next = futureOrdinal(rd.state, max(from.Place(), t.Next))
 		return err
 	})
 	if err != nil {
 		return next, err
 	}
 	err = EachRun(ctx, rd.state, event.RunQuery{ThreadID: id, Ascending: true}, func(r *stored.Run) bool {
-		if r.Thread != id || r.Ordinal < from {
+		if r.Thread != id || r.Ordinal < from.Place() {
 			return true
 		}
-		next = r.Ordinal
+		next = ordinalOf(rd.state, r)
 		return false
 	})
 	return next, err

@@ -19,6 +19,9 @@ func leaderStart(tx *transaction, c *event.LeaderStart) event.Result {
 	}
 	tx.effect(c.Term)
 	tx.effects.WriteString(mt.ClusterID)
+	if tx.state.Roster.Load().Refounded {
+		beginEra(tx)
+	}
 	return event.Result{}
 }
 
@@ -85,17 +88,6 @@ func markOlderHosted(tx *transaction) error {
 		}
 	}
 	return nil
-}
-
-// refound gives a new cluster id to a state that came from a backup.
-func refound(tx *transaction, c *event.Refound) event.Result {
-	r := *tx.state.Roster.Load()
-	r.Members = nil
-	tx.changes.Meta.ClusterID = c.ClusterID
-	tx.effects.WriteString(c.ClusterID)
-	suspendRetention(tx)
-	inheritArchive(tx)
-	return keepRoster(tx, &r)
 }
 
 // keepRoster stores a changed copy of the roster.

@@ -10,6 +10,9 @@ import (
 // result.
 func applyCommand(tx *transaction, position int, c event.Command) (event.Result, error) {
 	switch c := c.(type) {
+	case *event.Conditional:
+		return applyConditional(tx, position, c)
+
 	// Runs and their events.
 	case *event.Append:
 		return applyAppend(tx, position, &c.Batch)

@@ -108,10 +108,12 @@ func cancelOpenChildren(tx *transaction, r *stored.Run, withinMs int64) error {
 
 // wakeCallers is called after a run has ended or was deleted. If that ends a call, it wakes the runs that wait for calls.
 func wakeCallers(tx *transaction, r *stored.Run) error {
-	if r.Caller() == "" || r.Dispatch.DeferOn != 0 {
+	// Another run in a child's thread can replace the child's question. That can end the call without a run.
+	other := r.Caller() == ""
+	if other && (tx.level < event.LevelChanges || !event.IsCallThread(r.Thread)) || r.Dispatch.OrZero().DeferOn != 0 {
 		return nil
 	}
-	if _, ended, err := state.FindCall(tx.state, r.Thread); !ended || err != nil {
+	if by, ended, err := state.FindCall(tx.state, r.Thread); !ended || err != nil || other && by != nil {
 		return err
 	}
 	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) event.Await {

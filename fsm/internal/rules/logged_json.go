@@ -16,7 +16,9 @@ func appendChange(dst []byte, c *event.Change) []byte {
 	dst = appendJSONString(append(dst, `{"change":`...), string(c.Change))
 	dst = appendJSONString(append(dst, `,"runId":`...), string(c.RunID))
 	dst = appendJSONString(append(dst, `,"threadId":`...), string(c.ThreadID))
-	dst = appendJSONString(append(dst, `,"status":`...), string(c.Status))
+	if c.Status != "" {
+		dst = appendJSONString(append(dst, `,"status":`...), string(c.Status))
+	}
 	dst = strconv.AppendUint(append(dst, `,"epoch":`...), uint64(c.Epoch), 10)
 	if c.Holder != "" {
 		dst = appendJSONString(append(dst, `,"holder":`...), string(c.Holder))

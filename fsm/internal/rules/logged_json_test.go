@@ -16,7 +16,7 @@ func TestLoggedJSON(t *testing.T) {
 	full := event.Change{Change: event.ChangeAcquired, RunID: event.RunID(odd), ThreadID: "t", Status: event.StatusRunning, Epoch: 1<<64 - 1, Holder: "h", Tail: 12, Time: 1700000000000}
 	wake := wakeEvent{subscription: "s", stream: event.StreamName(odd), generation: 7, time: 1001}
 	for _, c := range []struct{ got, want string }{
-		{string(appendChange(nil, &event.Change{})), `{"change":"","runId":"","threadId":"","status":"","epoch":0,"tail":0,"time":0}`},
+		{string(appendChange(nil, &event.Change{})), `{"change":"","runId":"","threadId":"","epoch":0,"tail":0,"time":0}`},
 		{string(appendChange(nil, &full)), `{"change":"acquired","runId":` + oddJSON + `,"threadId":"t","status":"running","epoch":18446744073709551615,"holder":"h","tail":12,"time":1700000000000}`},
 		{string(wake.appendJSON(nil)), `{"type":"wake","subscription_id":"s","stream":` + oddJSON + `,"generation":7,"ts":1001}`},
 	} {

@@ -117,6 +117,11 @@ func dropRun(tx *transaction, r *stored.Run, purged bool) error {
 	tx.effects.Write(r.SID[:])
 	tx.touchRun(r)
 	tx.state.OpenRuns.ForgetAsker(r)
+	if purged {
+		tx.announce(event.ChangePurged, r)
+	} else {
+		tx.announce(event.ChangeDeleted, r)
+	}
 	if err := wakeCallers(tx, r); err != nil {
 		return err
 	}

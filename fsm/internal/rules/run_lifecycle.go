@@ -1,13 +1,11 @@
 package rules
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
-	"github.com/runlog/runlog/projection"
 )
 
 // createRun creates a run. If the run already exists in the same thread, the result is that run, and a named holder
@@ -146,69 +144,6 @@ func planEnding(tx *transaction, r *stored.Run, c *event.CreateRun, retried *sto
 	})
 }
 
-// patchRun merges a JSON merge patch (RFC 7396) into the run's metadata, changes how long it is kept, or both.
-func patchRun(tx *transaction, c *event.PatchRun) (event.Result, error) {
-	r, refusal, err := existingRun(tx, c.Run)
-	if refusal != nil || err != nil {
-		return event.Result{Refusal: refusal}, err
-	}
-	if c.Epoch != nil && *c.Epoch != r.Epoch {
-		return refuse(&event.Fenced{Epoch: *c.Epoch, CurrentEpoch: r.Epoch}), nil
-	}
-	merged := r.Metadata
-	if len(c.Patch) > 0 || c.Retain == nil {
-		if merged, refusal = mergeMetadata(r.Metadata, c.Patch); refusal != nil {
-			return refuse(refusal), nil
-		}
-	}
-	if !bytes.Equal(merged, r.Metadata) {
-		if err := archivedRunPatched(tx, r); err != nil {
-			return event.Result{}, err
-		}
-	}
-	r = writableRun(tx, r)
-	setMetadata(tx, r, merged)
-	if c.Retain != nil {
-		retainRun(tx, r, c.Retain.Ms)
-	}
-	r.UpdatedAt = tx.now
-	runChanged(tx, r)
-	return event.Result{Run: r.View()}, nil
-}
-
-// patchThread merges a JSON merge patch into the metadata of a thread.
-func patchThread(tx *transaction, c *event.PatchThread) (event.Result, error) {
-	head, err := tx.state.FindThread(c.Thread)
-	if err != nil || head.Live == 0 {
-		return refuse(event.ErrThreadNotFound), err
-	}
-	merged, refusal := mergeMetadata([]byte(head.Metadata), c.Patch)
-	if refusal != nil {
-		return refuse(refusal), nil
-	}
-	t, err := writableThread(tx, c.Thread)
-	if err != nil {
-		return event.Result{}, err
-	}
-	t.Metadata = string(merged)
-	tx.changes.Grow(len(merged))
-	tx.changes.GrowByLabels(merged)
-	tx.effects.WriteString(string(c.Thread))
-	tx.effects.Write(merged)
-	return event.Result{Metadata: t.Metadata}, nil
-}
-
-func mergeMetadata(metadata, patch []byte) ([]byte, event.Refusal) {
-	merged, err := projection.MergePatch(metadata, patch)
-	switch {
-	case err != nil: // the gateway has checked the patch, so this one came into the log in another way
-		return nil, &event.InvalidEvent{Reason: "metadata is not a JSON merge patch"}
-	case len(merged) > event.MaxMetadataBytes:
-		return nil, &event.TooLarge{What: "metadata bytes", Limit: event.MaxMetadataBytes}
-	}
-	return merged, nil
-}
-
 // deleteRun deletes an ended run. Its id stays used. The flusher removes its keys later. Until then, nothing refers to
 // them.
 func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
@@ -231,17 +166,9 @@ func deleteThread(tx *transaction, c *event.DeleteThread) (event.Result, error) 
 	if err != nil {
 		return event.Result{}, err
 	}
-	// Retention purges the oldest runs, so there can be many places without a run at the start. The search begins at
-	// the newest run.
-	runs := make([]stored.StreamID, 0, t.Live)
-	for n := t.Next; n > 0 && len(runs) < cap(runs); n-- {
-		p, err := tx.state.FindPlace(stored.Place{Thread: stored.FingerprintOf(c.Thread), Ordinal: n - 1})
-		if err != nil {
-			return event.Result{}, err
-		}
-		if !p.Gone() {
-			runs = append(runs, p.SID)
-		}
+	runs, err := newestRuns(tx, &t, t.Live)
+	if err != nil {
+		return event.Result{}, err
 	}
 	for _, sid := range slices.Backward(runs) {
 		r, err := tx.state.RunOf(sid)

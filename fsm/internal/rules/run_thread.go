@@ -63,6 +63,22 @@ func leaveThread(tx *transaction, r *stored.Run, purged bool) error {
 	return forgetInterrupts(tx, t, r)
 }
 
+// newestRuns returns the newest runs that a thread still has, the newest first. most must not exceed their number, because
+// retention can have left many places without a run at the start.
+func newestRuns(tx *transaction, t *stored.ThreadHead, most uint64) ([]stored.StreamID, error) {
+	runs, thread := make([]stored.StreamID, 0, most), stored.FingerprintOf(t.ID)
+	for n := t.Next; n > 0 && len(runs) < cap(runs); n-- {
+		p, err := tx.state.FindPlace(stored.Place{Thread: thread, Ordinal: n - 1})
+		if err != nil {
+			return nil, err
+		}
+		if !p.Gone() {
+			runs = append(runs, p.SID)
+		}
+	}
+	return runs, nil
+}
+
 // checkAnswers refuses events that answer an interrupt which is not pending: no run of the thread asked it, or it was
 // already answered, or it is answered twice. It also checks the interrupt's terms. A retry repeats an answer that came in time.
 func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (event.Refusal, error) {

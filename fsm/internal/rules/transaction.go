@@ -62,10 +62,13 @@ func (tx *transaction) touchRun(r *stored.Run) {
 
 // announce adds a message to the stream of changes. It contains the run directly after the change.
 func (tx *transaction) announce(kind event.ChangeKind, r *stored.Run) {
-	raw := appendChange(nil, &event.Change{
-		Change: kind, RunID: r.ID, ThreadID: r.Thread, Status: r.Status,
-		Epoch: r.Epoch, Holder: r.Holder, Tail: r.Tail, Time: tx.now,
-	})
+	change := event.Change{Change: kind, RunID: r.ID, ThreadID: r.Thread, Epoch: r.Epoch, Holder: r.Holder, Tail: r.Tail, Time: tx.now}
+	if !kind.IsEdit() { // a reader that counts ends by their status must not count an edit
+		change.Status = r.Status
+	} else if tx.level < event.LevelChanges {
+		return
+	}
+	raw := appendChange(nil, &change)
 	c := &tx.changes.Meta.Changes
 	c.Trim(tx.now)
 	log := &stored.LogHead{SID: stored.ChangesID, Tail: c.Tail, Chain: c.Chain}

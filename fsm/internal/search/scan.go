@@ -17,7 +17,9 @@ import (
 // readable reports whether a caller may read the run.
 func readable(r read.ListedRun, may *event.Readable) bool {
 	return slices.Contains(may.Threads, r.Thread) || slices.Contains(may.Runs, r.ID) ||
-		slices.ContainsFunc(may.Prefixes, func(prefix string) bool { return strings.HasPrefix(string(r.ID), prefix) })
+		slices.ContainsFunc(may.Prefixes, func(prefix string) bool {
+			return strings.HasPrefix(string(r.ID), prefix) || strings.HasPrefix(string(r.Thread), prefix)
+		})
 }
 
 // untilCursor returns a cursor before which all runs started at until or later, so that a scan need not pass them one
@@ -34,19 +36,17 @@ func untilCursor(s *state.State, until *event.Time) (after stored.StreamID, err 
 // except its tool and its times. It has one list for each grant, so the runs of others cost nearly no time.
 func readableRuns(ctx context.Context, s *state.State, may *event.Readable, f *event.RunFilter, after stored.StreamID) read.RunSequence {
 	var lists []read.RunSequence
-	add := func(prefix string, thread event.ThreadID, among map[event.RunID]event.Epoch) {
-		lists = append(lists, read.ListRuns(ctx, s, event.RunQuery{Prefix: prefix, ThreadID: thread, Status: f.Status, Agent: f.Agent, Metadata: f.Metadata}, after, among))
+	add := func(granted string, thread event.ThreadID, among map[event.RunID]event.Epoch) {
+		lists = append(lists, read.ListRuns(ctx, s, event.RunQuery{
+			GrantedPrefix: granted, Prefix: f.Prefix, ThreadPrefix: f.ThreadPrefix, ThreadID: thread, Status: f.Status, Agent: f.Agent, Metadata: f.Metadata,
+		}, after, among))
 	}
 	for _, prefix := range may.Prefixes {
-		if strings.HasPrefix(f.Prefix, prefix) {
-			add(f.Prefix, f.ThreadID, nil)
-		} else if strings.HasPrefix(prefix, f.Prefix) {
-			add(prefix, f.ThreadID, nil)
-		}
+		add(prefix, f.ThreadID, nil)
 	}
 	for _, thread := range may.Threads {
 		if f.ThreadID == "" || f.ThreadID == thread {
-			add(f.Prefix, thread, nil)
+			add("", thread, nil)
 		}
 	}
 	if len(may.Runs) > 0 {
@@ -54,7 +54,7 @@ func readableRuns(ctx context.Context, s *state.State, may *event.Readable, f *e
 		for _, id := range may.Runs {
 			among[id] = 0
 		}
-		add(f.Prefix, f.ThreadID, among)
+		add("", f.ThreadID, among)
 	}
 	all := read.RunSequence(func(func(read.ListedRun, error) bool) {})
 	for i, list := range lists {

@@ -21,7 +21,7 @@ var changingMethods = strings.Fields(`Adopt BalanceNames Change CountUsed Cut Dr
 var replicatedData = regexp.MustCompile(`\b(?:s|[sS]tate)\.((?:AccessKeys|Active|Agents|Archive|Expiries|Frozen|Locks|OpenRuns|Roster|Schedules|Sources|StreamNames|Subs)\b.*)`)
 
 // readingCalls are the calls on replicated fields that change no decision of Apply.
-var readingCalls = strings.Fields(`Agents.Load Agents.Load().Of Roster.Load Subs.Find
+var readingCalls = strings.Fields(`Agents.Load Agents.Load().Of Roster.Load Roster.Load().EraAt Subs.Find
 	OpenRuns.ByAgent OpenRuns.CleansUpAfterFailure OpenRuns.InThread OpenRuns.Inbox OpenRuns.Queued OpenRuns.Recent.Front
 	OpenRuns.ShowConcurrency OpenRuns.ShowLimit OpenRuns.Timeouts.Due OpenRuns.Waits
 	Schedules.Due Schedules.Find Schedules.From Schedules.Postpone`)

@@ -85,7 +85,7 @@ func fork(w *Workload) {
 func appendStream(w *Workload) {
 	s, all := stream(w), messages(w)
 	if len(all) > 0 || w.oneIn(4) {
-		w.send(&event.AppendStream{
+		w.sendIf(event.Condition{Stream: s.Name}, event.StreamVersion{Generation: s.Generation, Tail: s.Tail}, &event.AppendStream{
 			Name: s.Name, ContentType: s.ContentType + sometimes(w, 15, "x"), Messages: all, Close: len(all) == 0 || w.oneIn(20),
 			Seq: of(w, "", "", "", "1", "2"), Producer: w.producer(),
 		})

@@ -119,7 +119,8 @@ func patch(w *Workload) {
 	if w.uses(retention, 1) {
 		c.Patch, c.Retain = sometimes(w, 2, change), &event.RetainPatch{Ms: of(w, w.ms(), new(event.RetainForever))}
 	}
-	w.sendOne(c, c, event.PatchThread{Thread: w.thread(), Patch: change})
+	w.sendIf(event.Condition{Run: r.RunID}, event.StreamVersion{Tail: r.Tail, Closed: r.Ended},
+		of[event.Command](w, c, c, event.PatchThread{Thread: w.thread(), Patch: change}))
 }
 
 func deleteRun(w *Workload) {

@@ -71,6 +71,7 @@ var (
 	deferrals     = &feature{event.LevelEndings}
 	jobs          = &feature{event.LevelJobs}
 	schedules     = &feature{event.LevelJobs}
+	conditions    = &feature{event.LevelChanges}
 )
 
 // features says in how many of ten logs a feature occurs, and which moves it adds. Other moves ask [Workload.uses].
@@ -103,6 +104,7 @@ var features = []struct {
 	{deferrals, 5, nil},
 	{jobs, 4, []move{setAgent}},
 	{schedules, 3, []move{changeSchedule, fire, fire, changeKeys, changeClock}},
+	{conditions, 5, nil},
 }
 
 // New returns a workload whose seed chooses the features.
@@ -169,6 +171,19 @@ func (w *Workload) send(c event.Command) {
 	default:
 		w.commands = append(w.commands, c)
 	}
+}
+
+// sendIf sometimes sends a command under a condition. That is often true for a run or stream with this version.
+func (w *Workload) sendIf(subject event.Condition, v event.StreamVersion, c event.Command) {
+	if w.uses(conditions, 2) {
+		v.Tail += of[event.Offset](w, 0, 0, 1)
+		subject.Tail, subject.Exists = sometimes(w, 2, &v.Tail), w.oneIn(2)
+		if subject.Exists {
+			subject.Versions = sometimes(w, 2, []event.StreamVersion{v})
+		}
+		c = &event.Conditional{If: subject, Command: c}
+	}
+	w.send(c)
 }
 
 func (w *Workload) sendOne(commands ...event.Command) { w.send(of(w, commands...)) }

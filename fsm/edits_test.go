@@ -1,0 +1,97 @@
+package fsm
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
+)
+
+func TestEditsAreChanges(t *testing.T) {
+	t.Parallel()
+	m := openCurrent(t)
+	defer m.close(t)
+	m.do(t, event.CreateRun{Run: "a", Thread: "t", Metadata: []byte(`{ "n": { "k": [1, 2] } }`), Started: ptr(ev(t, started))}, batch(t, "a", finished))
+	for _, id := range []event.RunID{"b", "c", "d"} {
+		m.do(t, batch(t, id, inThread(id), finished))
+	}
+	for _, step := range []struct {
+		command event.Command
+		want    []string
+	}{
+		{event.PatchRun{Run: "a", Patch: []byte(`{"n":{"k":[1,2]},"gone":null}`)}, nil},
+		{event.PatchRun{Run: "b", Patch: []byte(`{}`), Retain: &event.RetainPatch{}}, nil},
+		{event.PatchRun{Run: "a", Patch: []byte(`{"n":1}`)}, []string{"updated a  e0  t2"}},
+		{event.PatchRun{Run: "a", Retain: &event.RetainPatch{Ms: ptr(int64(0))}}, []string{"updated a  e0  t2"}},
+		{event.PatchRun{Run: "a", Retain: &event.RetainPatch{Ms: ptr(int64(0))}}, nil},
+		{event.PurgeRun{Run: "a"}, []string{"purged a  e0  t2"}},
+		{event.DeleteRun{Run: "d"}, []string{"deleted d  e0  t2"}},
+		{event.PatchThread{Thread: "t", Patch: []byte(`{"title":null}`)}, nil},
+		{event.PatchThread{Thread: "t", Patch: []byte(`{"title":"x"}`)}, []string{"threadUpdated c  e0  t2"}},
+		{event.PatchThread{Thread: "t", Patch: []byte(`{"title":"x"}`)}, nil},
+		{event.DeleteThread{Thread: "t"}, []string{"deleted b  e0  t2", "deleted c  e0  t2"}},
+	} {
+		had := len(m.changes(t))
+		r := m.do(t, step.command)[0]
+		if got := m.changes(t)[had:]; r.Refusal != nil || !slices.Equal(got, step.want) {
+			t.Errorf("%+v: %v, %q, want %q", step.command, r.Refusal, got, step.want)
+		}
+	}
+}
+
+// No command can forget its change: each run that an entry creates, ends, patches or removes is named by one.
+func TestChangesNameWhatHasChanged(t *testing.T) {
+	t.Parallel()
+	checkLogs(t, func(t *rapid.T, l *leader) {
+		ctx, rows, next, level := context.Background(), map[event.RunID]string{}, event.Offset(0), event.Level(0)
+		for range l.draw(t, 200) {
+			page := must(l.Changes(ctx, next, 10_000))
+			for _, id := range l.workload.Runs() {
+				row := ""
+				if r, err := l.RunHead(ctx, id); err == nil {
+					row = fmt.Sprintf("%s %s %s", r.Status, r.Metadata, asJSON(r.RetainMs))
+				}
+				named := slices.ContainsFunc(page.Changes, func(c event.Change) bool { return c.RunID == id })
+				if row != rows[id] && !named && next >= page.First && level >= event.LevelChanges {
+					t.Fatalf("%s has changed from %q to %q without a change", id, rows[id], row)
+				}
+				rows[id] = row
+			}
+			next, level = page.Tail, l.Roster().Level
+		}
+	})
+}
+
+// The changes of one command can be larger than a transaction of Badger.
+func TestDeleteThreadOfManyRuns(t *testing.T) {
+	tier.Large(t)
+	t.Parallel()
+	const runs = 100_000
+	everywhere(t, func(m *machine) {
+		m.do(t, event.RaiseLevel{Level: event.LevelCurrent})
+		events := batch(t, "", `{"type":"RUN_STARTED","threadId":"t"}`, finished).Events
+		for first := 0; first < runs; first += 500 {
+			group := make([]event.Command, 500)
+			for i := range group {
+				group[i] = &event.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("r", first+i)), Events: events}}
+			}
+			m.do(t, group...)
+		}
+		m.do(t, event.DeleteThread{Thread: "t"})
+	}, func(m *machine, where string) {
+		page := must(m.Changes(t.Context(), 2*runs, runs+1))
+		if len(page.Changes) != runs {
+			t.Fatalf("%s: %d changes", where, len(page.Changes))
+		}
+		for n, c := range page.Changes {
+			if c.Change != event.ChangeDeleted || c.RunID != event.RunID(fmt.Sprint("r", n)) {
+				t.Fatalf("%s: change %d is %+v", where, n, c)
+			}
+		}
+	})
+}

@@ -1,0 +1,102 @@
+package fsm
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+)
+
+// refoundAt applies the entries with which a restored cluster begins.
+func (m *machine) refoundAt(t tb, now event.Time) {
+	m.do(t, event.RaiseLevel{Level: event.LevelChanges}, event.Refound{ClusterID: "restored"})
+	m.doAt(now, event.LeaderStart{Term: 2})
+}
+
+// nextYear is after the times that entries have by default.
+const nextYear = 2 * noon
+
+func TestRestoreUsesNoOffsetAgain(t *testing.T) {
+	t.Parallel()
+	firsts := map[event.Offset]bool{}
+	for _, now := range []event.Time{nextYear, nextYear + 1} {
+		everywhere(t, func(m *machine) {
+			m.do(t, batch(t, "flushed", started))
+			m.flushNow(t)
+			m.do(t, batch(t, "in memory", started))
+			m.refoundAt(t, now)
+			m.do(t, batch(t, "new", started), event.LeaderStart{Term: 3})
+		}, func(m *machine, where string) {
+			first := must(m.Changes(t.Context(), 0, 0)).First
+			page := must(m.Changes(t.Context(), first, 10))
+			if firsts[first] = true; first%(1<<32) != 2 || first < 1<<32 || len(page.Changes) != 1 || page.Changes[0].RunID != "new" {
+				t.Errorf("%s: %+v", where, page)
+			}
+		})
+	}
+	if len(firsts) != 2 {
+		t.Errorf("two restores of one backup begin at %v", firsts)
+	}
+}
+
+// A reader of a thread has a cursor from a cluster that is lost. In the restored cluster, it gets an error or all new runs. A
+// cursor from before the backup always works.
+func TestCursorSkipsNoRunAfterRestore(t *testing.T) {
+	t.Parallel()
+	ctx := context.Background()
+	rapid.Check(t, func(t *rapid.T) {
+		lost, restored := openCurrent(t), openCurrent(t)
+		defer lost.close(t)
+		defer restored.close(t)
+		records := func(m *machine, after event.ThreadCursor) []event.ThreadRecord {
+			return must(m.ThreadRecords(ctx, "t", after, 1000, 1<<20)).Records
+		}
+		// write ends the open run and adds others. It returns all cursors that a reader can then have.
+		write := func(name string, leavesOpen bool, machines ...*machine) (cursors []event.ThreadCursor) {
+			commands := []event.Command{batch(t, "open", append(slices.Repeat([]string{custom(1)}, rapid.IntRange(0, 2).Draw(t, "events")), finished)...)}
+			for n, deleted := range rapid.SliceOfN(rapid.Bool(), 0, 4).Draw(t, "deleted") {
+				id := event.RunID(fmt.Sprint(name, n))
+				if commands = append(commands, batch(t, id, inThread(id), finished)); deleted {
+					commands = append(commands, event.DeleteRun{Run: id})
+				}
+			}
+			if leavesOpen {
+				commands = append(commands, batch(t, "open", inThread("open")))
+			}
+			for _, m := range machines {
+				m.do(t, commands...)
+			}
+			for _, r := range records(machines[0], event.ThreadCursor{}) {
+				cursors = append(cursors, r.Cursor)
+			}
+			return append(cursors, must(machines[0].ThreadEnd(ctx, "t")))
+		}
+		kept := write("kept", rapid.Bool().Draw(t, "open"), lost, restored)
+		if rapid.Bool().Draw(t, "the lost cluster is a restore, too") {
+			lost.refoundAt(t, nextYear+event.Time(rapid.IntRange(1, 5).Draw(t, "later")))
+		}
+		gone := write("lost", false, lost)
+		restored.refoundAt(t, nextYear)
+		own := write("new", false, restored)
+		has := func(at event.ThreadCursor) bool { return must(restored.ThreadHas(ctx, "t", at, own[len(own)-1])) }
+		isOld := func(r event.ThreadRecord) bool { return r.Run[0] != 'n' }
+		all := records(restored, event.ThreadCursor{})
+		for _, at := range slices.Concat(kept, own) {
+			later := slices.DeleteFunc(slices.Clone(all), func(r event.ThreadRecord) bool { return read.CompareCursors(r.Cursor, at) <= 0 })
+			if got := records(restored, at); !has(at) || len(got) != len(later) {
+				t.Fatalf("%s: accepted: %t, %d events, want %d", at, has(at), len(got), len(later))
+			}
+		}
+		want := len(slices.DeleteFunc(all, isOld))
+		for _, at := range slices.Concat(kept, gone) {
+			if got := len(slices.DeleteFunc(records(restored, at), isOld)); has(at) && got != want {
+				t.Fatalf("%s is accepted, and gives %d of %d new events", at, got, want)
+			}
+		}
+	})
+}

@@ -1,0 +1,93 @@
+package read
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// Ids are sorted by name, but lists are in order of creation. If few ids have the prefix of a list, it looks them up and sorts
+// them. Otherwise it iterates over an index and skips the runs of others. Whenever it has skipped many, it tries a lookup that
+// may cost about as much as these did. So the cost has a limit that does not depend on how many other runs there are.
+const (
+	fewPrefixed = 200
+	// To skip a run costs less in the index of all runs, because that index contains the heads.
+	maxSkippedHeads = 1000
+	maxSkipped      = 200
+	idsPerSkip      = 8  // how many ids a lookup may read for each skipped run
+	runsPerThread   = 16 // to read so many runs of a thread costs as much as to find the thread
+)
+
+// prefixLookup finds the runs whose own ids have a prefix, or those of their threads, or both.
+type prefixLookup struct {
+	prefix        string // empty: the query has none
+	runs, threads bool
+}
+
+// lookupOf returns the narrowest lookup that finds all runs of a query. It never leaves the caller's grant.
+func lookupOf(q *event.RunQuery) prefixLookup {
+	best := prefixLookup{prefix: q.GrantedPrefix, runs: true, threads: true}
+	for _, p := range []prefixLookup{{prefix: q.ThreadPrefix, threads: true}, {prefix: q.Prefix, runs: true}} {
+		if strings.HasPrefix(p.prefix, best.prefix) {
+			best = p
+		}
+	}
+	return best
+}
+
+// find returns the runs in Badger, in order of creation. whole is false if it would have to read more than most ids.
+func (p prefixLookup) find(v *stored.View, most int) (sids []stored.StreamID, whole bool, err error) {
+	if p.runs {
+		if sids, whole, err = runsWithPrefix(v.Txn, p.prefix, most); !whole || err != nil {
+			return nil, false, err
+		}
+	}
+	if p.threads {
+		threads, whole, err := v.Store.ThreadIDs(v.Txn, p.prefix, most)
+		if whole {
+			sids, whole = appendRunsOf(sids, v.Txn, threads, most*runsPerThread)
+		}
+		if !whole {
+			return nil, false, err
+		}
+	}
+	sortSIDs(sids)
+	return slices.Compact(sids), true, nil
+}
+
+func runsWithPrefix(txn *badger.Txn, prefix string, most int) (sids []stored.StreamID, whole bool, err error) {
+	err = badgerdb.ScanFrom(txn, append([]byte{stored.KeyName}, prefix...), nil, func(_, value []byte) (bool, error) {
+		n, err := stored.DecodeName(value)
+		if most--; err == nil && !n.Deleted {
+			sids = append(sids, n.SID)
+		}
+		return most >= 0, err
+	})
+	return sids, most >= 0, err
+}
+
+// appendRunsOf appends the runs of threads. It returns false if the result would be longer than most.
+func appendRunsOf(sids []stored.StreamID, txn *badger.Txn, threads []event.ThreadID, most int) ([]stored.StreamID, bool) {
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{stored.KeyThread}})
+	defer it.Close()
+	for _, thread := range threads {
+		fp := stored.FingerprintOf(thread)
+		index := append([]byte{stored.KeyThread}, fp[:]...)
+		for it.Seek(index); it.ValidForPrefix(index); it.Next() {
+			if sids = append(sids, stored.StreamID(it.Item().Key()[len(index):])); len(sids) > most {
+				return nil, false
+			}
+		}
+	}
+	return sids, true
+}
+
+func sortSIDs(sids []stored.StreamID) {
+	slices.SortFunc(sids, func(a, b stored.StreamID) int { return bytes.Compare(a[:], b[:]) })
+}

@@ -1,0 +1,41 @@
+package read_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/machinetest"
+)
+
+// BenchmarkRunsOfAUser reads the first page of a user's runs, which are spread among those of others.
+func BenchmarkRunsOfAUser(b *testing.B) {
+	for _, runs := range []int{10_000, 100_000} {
+		m := machinetest.OpenCurrent(b)
+		for n := range runs {
+			user := fmt.Sprint("other-", n%997)
+			switch {
+			case n%(runs/50) == 1:
+				user = "50"
+			case n%(runs/500) == 0:
+				user = "500"
+			}
+			started := fmt.Sprintf(`{"type":"RUN_STARTED","threadId":"acme:%s/%d"}`, user, n)
+			m.Must(b, machinetest.Append(b, event.RunID(fmt.Sprint("acme:r", n)), started, machinetest.Finished))
+		}
+		m.FlushNow(b)
+		for indexThreads(b, m, 1000) {
+		}
+		for _, own := range []int{50, 500} {
+			b.Run(fmt.Sprintf("own=%d/all=%d", own, runs), func(b *testing.B) {
+				for b.Loop() {
+					page, _, err := m.Runs(b.Context(), event.RunQuery{GrantedPrefix: fmt.Sprintf("acme:%d/", own)})
+					if err != nil || len(page) != min(own, event.DefaultRunLimit) {
+						b.Fatal(len(page), err)
+					}
+				}
+			})
+		}
+		m.Close(b)
+	}
+}

@@ -1,0 +1,41 @@
+package read
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// ordinalOf returns the ordinal that cursors in a run have: see [event.Era].
+func ordinalOf(s *state.State, r *stored.Run) event.Ordinal {
+	return r.Ordinal.In(s.Roster.Load().EraAt(r.SID.Index()))
+}
+
+// futureOrdinal is ordinalOf for a place that has no run yet.
+func futureOrdinal(s *state.State, place event.Ordinal) event.Ordinal {
+	return place.In(s.Roster.Load().EraAt(math.MaxUint64))
+}
+
+// ThreadHas reports whether a reader can continue at a cursor without missing a run. It cannot if the cursor is beyond the
+// thread's end, or in a part that a restore has lost. end is the result of [ThreadReader.ThreadEnd].
+func (rd *ThreadReader) ThreadHas(ctx context.Context, id event.ThreadID, at, end event.ThreadCursor) (bool, error) {
+	eras, era := rd.state.Roster.Load().Eras, at.Ordinal.Era()
+	at.Ordinal, end.Ordinal = at.Ordinal.Place(), end.Ordinal.Place()
+	has := CompareCursors(at, end) <= 0 && (era == 0 || slices.ContainsFunc(eras, func(e event.Era) bool { return e.Number == era }))
+	if !has || len(eras) == 0 || at == (event.ThreadCursor{}) {
+		return has, nil
+	}
+	// The newest run that the reader claims to know must not be from a later era than its cursor.
+	err := EachRun(ctx, rd.state, event.RunQuery{ThreadID: id}, func(r *stored.Run) bool {
+		if r.Thread != id || CompareCursors(event.ThreadCursor{Ordinal: r.Ordinal}, at) >= 0 {
+			return true
+		}
+		has = ordinalOf(rd.state, r).Era() <= era && (r.Ordinal < at.Ordinal || at.Offset <= r.Tail)
+		return false
+	})
+	return has, rd.state.NoteDamage(err)
+}
