@@ -64,6 +64,7 @@ paths:
         - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: parentRunId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
+        - $ref: "#/components/parameters/ThreadPrefix"
         - {name: order, in: query, schema: {type: string, enum: [asc, desc], default: desc}}
         - {name: summary, in: query, description: Add a summary to each row., schema: {type: boolean, default: false}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
@@ -1678,6 +1679,7 @@ paths:
       parameters:
         - {name: q, in: query, required: true, description: "Words that must all be in one message. Words in double quotes must stand together.", schema: {type: string, maxLength: 1024}}
         - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
+        - $ref: "#/components/parameters/ThreadPrefix"
         - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: status, in: query, schema: {$ref: "#/components/schemas/Status"}}
         - {name: tool, in: query, description: Only runs that called this tool., schema: {type: string}}
@@ -1725,6 +1727,7 @@ paths:
         ask again, or send since as until to count the older runs.
       parameters:
         - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
+        - $ref: "#/components/parameters/ThreadPrefix"
         - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: status, in: query, schema: {$ref: "#/components/schemas/Status"}}
         - {name: tool, in: query, description: Only runs that called this tool., schema: {type: string}}
@@ -1782,17 +1785,21 @@ paths:
       description: >-
         There is one change each time a run is created, ready, acquired or released, its lease
         lapses, somebody asks to cancel it, it ends with a question (waiting), or it ends
-        otherwise. Changes are kept for 24 hours. The answer is a JSON page with long
+        otherwise. From level 12 on, there is also one when it is deleted or purged, when its metadata or retainMs gets another
+        value (updated), and when the metadata of its thread does (threadUpdated). These four have no status. Changes are kept for 24 hours. The answer is a JSON page with long
         polling, NDJSON, or server-sent events.
         A renewal is no change. ready comes only for runs with agent, startAt, limit, keepWaiting, priority, enqueue or interrupt, at the end of a pause for the 100 oldest runs, and for only
         one run for each free place of a limit. It does not come for a free place in the concurrency of an agent. If such a run has waited and has no agent name, released follows, for
-        hosts that do not claim. The 24 hours follow the leader's clock. Older offsets get 410 changes_gone.
+        hosts that do not claim. The 24 hours follow the leader's clock. Older offsets get 410 changes_gone, and so do those from before a restore.
       parameters:
         - {name: from, in: query, description: "The offset of the first change, or tail. Default: the oldest change that is kept.", schema: {type: string}}
         - {name: after, in: query, description: The answer begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
         - {name: Last-Event-ID, in: header, description: "Only for server-sent events: like after. It replaces after.", schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000}}
         - {name: live, in: query, description: "With false, a stream ends at the tail.", schema: {type: boolean, default: true}}
+        - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
+        - $ref: "#/components/parameters/ThreadPrefix"
+        - {name: partial, in: query, description: "With true, a page ends after waitMs, even if the node is still passing over hidden changes. Continue at next. Otherwise an empty page has reached the tail.", schema: {type: boolean, default: false}}
         - {name: waitMs, in: query, description: How long an empty page waits for a change., schema: {type: integer, minimum: 0, maximum: 60000, default: 0}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
@@ -1803,16 +1810,16 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [changes, first, tail]
+                required: [changes, first, tail, next]
                 properties:
                   changes:
                     type: array
                     items:
                       type: object
-                      required: [offset, change, runId, threadId, status, epoch, tail, time]
+                      required: [offset, change, runId, threadId, epoch, tail, time]
                       properties:
                         offset: {$ref: "#/components/schemas/Number"}
-                        change: {type: string, enum: [created, ready, acquired, lapsed, released, sleeping, cancelRequested, waiting, ended]}
+                        change: {type: string, enum: [created, ready, acquired, lapsed, released, sleeping, cancelRequested, waiting, ended, deleted, purged, updated, threadUpdated]}
                         runId: {$ref: "#/components/schemas/Id"}
                         threadId: {$ref: "#/components/schemas/Id"}
                         status: {$ref: "#/components/schemas/Status"}
@@ -1821,6 +1828,7 @@ paths:
                         tail: {$ref: "#/components/schemas/Number"}
                         time: {type: integer, description: Milliseconds since 1970-01-01 UTC.}
                   first: {allOf: [{$ref: "#/components/schemas/Number"}], description: The oldest offset that is kept.}
+                  next: {allOf: [{$ref: "#/components/schemas/Number"}], description: The from of the next request. It also advances over hidden changes.}
                   tail: {$ref: "#/components/schemas/Number"}
             application/x-ndjson:
               schema: {type: string, description: One change per line.}
@@ -2427,6 +2435,7 @@ components:
     MinToken: {name: minToken, in: query, description: The answer includes at least the write that returned this Runlog-Token., schema: {type: string}}
     MinOffset: {name: minOffset, in: query, description: The answer includes at least this many of the run's events., schema: {$ref: "#/components/schemas/Number"}}
     Consistency: {name: consistency, in: query, schema: {type: string, enum: [local, linearizable], default: local}}
+    ThreadPrefix: {name: threadPrefix, in: query, description: "The beginning of the id of the run's thread. Needs level 12: older nodes ignore it.", schema: {type: string, maxLength: 256}}
     IfNoneMatch: {name: If-None-Match, in: header, schema: {type: string}}
     RunEpoch: {name: Run-Epoch, in: header, description: The epoch of the writer's lease. Required once the run has been leased., schema: {$ref: "#/components/schemas/Number"}}
     StreamRunEpoch: {name: Run-Epoch, in: header, description: "Only for runs: the epoch of the writer's lease. If the run has another epoch, the request is rejected before any other check.", schema: {$ref: "#/components/schemas/Number"}}
@@ -3024,7 +3033,7 @@ components:
           type: string
           enum: [run_not_found, run_deleted, epoch_required, fenced, run_ended, offset_conflict, producer_gap,
             producer_fenced, producer_conflict, too_many_producers, invalid_event, run_exists, thread_busy, not_ready, queue_full,
-            not_retryable, thread_not_found, schedule_not_found,
+            precondition_failed, not_retryable, thread_not_found, schedule_not_found,
             lease_held, diverged, stale_verdict, run_active, too_large, offset_out_of_range, interrupt_not_pending, changes_gone, origin_refused, thread_purged, bad_request, not_found,
             method_not_allowed, unsupported_media_type, overloaded, no_space, unavailable, outcome_unknown, internal,
             stream_not_found, stream_gone, stream_exists, stream_closed, content_type_conflict, stream_seq_conflict,

@@ -14,7 +14,7 @@ import (
 func TestChanges(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	if r := h.must(200, "GET", "/v1/changes", ""); string(r.body) != `{"changes":[],"first":0,"tail":0}` {
+	if r := h.must(200, "GET", "/v1/changes", ""); string(r.body) != `{"changes":[],"first":0,"tail":0,"next":0}` {
 		t.Error(r)
 	}
 	live := h.sse("/v1/changes?from=tail")
@@ -79,4 +79,39 @@ func TestChangesLongPoll(t *testing.T) {
 	if r := <-got; r.status != 200 || r.json(t, "tail") != 1.0 {
 		t.Error(r)
 	}
+}
+
+func TestChangesPassOverOthers(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.append("other", startIn("u"), finished())
+	h.append("a", startIn("t"), finished())
+	h.has(h.get("/v1/changes?threadPrefix=t&limit=1"), "changes.#.offset", "[2]", "next", "3")
+	h.has(h.get("/v1/changes?threadPrefix=t&limit=1&partial=true"), "changes", "[]", "next", "1")
+	h.has(h.get("/v1/changes?threadPrefix=u&from=2&waitMs=1"), "changes", "[]", "next", "4")
+	if f := h.sse("/v1/changes?prefix=a").event(); f.id != "2" {
+		t.Error(f)
+	}
+}
+
+// subscribing is a node with subscriptions.
+type subscribing struct{ *testNode }
+
+func (n subscribing) WatchSubscriptions() Watch   { return n.Machine.WatchSubscriptions() }
+func (subscribing) Unserved(event.ReadyRuns) bool { return false }
+func (subscribing) Leads() bool                   { return true }
+
+func TestSubscriptionToChanges(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, event.LevelCurrent)
+	h := serve(t, n, func(c *Config) { c.Subscriptions = subscribing{n} })
+	put := func(status int, id, members string) {
+		t.Helper()
+		h.must(status, "PUT", "/v1/stream/__ds/subscriptions/"+id, `{"type":"pull-wake","wake_stream":"wakes",`+members+`}`)
+	}
+	put(400, "new", `"streams":["_runs"]`)
+	put(400, "new", `"pattern":"_runs"`)
+	put(201, "new", `"streams":["_runs","other"]`)
+	h.node.commit(&event.Subscribe{ID: "old", Config: event.SubscriptionConfig{Type: event.SubscriptionPullWake, Pattern: "_runs", WakeStream: "wakes", LeaseMs: 30_000}})
+	put(200, "old", `"pattern":"_runs"`)
 }

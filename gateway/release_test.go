@@ -50,6 +50,9 @@ func TestFirstReleaseAnswers(t *testing.T) {
 		got = strings.Replace(got, `"cursor":"c`, `"cursor":"`, 1)
 		got = strings.NewReplacer(`,"wait":{"for":"host"}`, "", `"queued":[],`, "").Replace(got) // members that it does not know
 		got = regexp.MustCompile(`,"pendingInterrupts":\d+`).ReplaceAllString(got, "")
+		if strings.HasPrefix(path, "/v1/changes") {
+			got = regexp.MustCompile(`,"next":\d+`).ReplaceAllString(got, "")
+		}
 		if fmt.Sprint(r.status) != status || got != strings.TrimSuffix(string(want.Data), "\n") {
 			t.Errorf("%s: got %d %s\nwant %s %s", path, r.status, got, status, want.Data)
 		}

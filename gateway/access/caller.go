@@ -100,18 +100,23 @@ func (c *Caller) ID(verb event.Verb, id string) error {
 	return lacksPrefix(verb, id)
 }
 
-// Run checks a run. If only a grant for a thread can cover it, Run finds out whether the run belongs to that thread. If
-// not, the error is the same as for a run that does not exist, and comes after the same proof.
+// Run checks a run. If only its thread can cover it, Run finds that thread. If the caller lacks a grant for it,
+// the error is the same as for a run that does not exist, and comes after the same proof.
 func (c *Caller) Run(ctx context.Context, verb event.Verb, id event.RunID) error {
 	if c == nil || c.all(func(p permission) bool { return p.run(verb, id) }) {
 		return nil
 	}
-	if !c.all(func(p permission) bool { return p.run(verb, id) || p.anyThread(verb) }) {
+	if !c.all(func(p permission) bool {
+		return p.run(verb, id) || p.anyThread(verb) || followsThreads(verb) && p.prefixes(verb) != nil
+	}) {
 		return lacksRun(verb, id)
 	}
 	_, err := c.find(ctx, id, func(thread event.ThreadID) bool {
 		return c.all(func(p permission) bool { return p.run(verb, id) || p.inThread(verb, thread) })
 	})
+	if errors.Is(err, event.ErrRunNotFound) && !c.all(func(p permission) bool { return p.run(verb, id) || p.anyThread(verb) }) {
+		return lacksRun(verb, id) // a prefix has the same answer for all that it does not cover
+	}
 	return err
 }
 

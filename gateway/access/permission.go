@@ -56,12 +56,18 @@ func (p permission) run(verb event.Verb, id event.RunID) bool {
 	return p.id(verb, string(id)) || p.has(verb, func(g *event.Grant) bool { return g.Run != "" && g.Run == id })
 }
 
+// followsThreads reports whether a prefix with the verb also covers the runs of its threads, whatever their ids are.
+func followsThreads(verb event.Verb) bool { return verb == event.MayRead || verb == event.MayCreate }
+
 // inThread covers the runs of one thread.
 func (p permission) inThread(verb event.Verb, thread event.ThreadID) bool {
+	if followsThreads(verb) {
+		return p.thread(verb, thread)
+	}
 	return p.has(verb, func(g *event.Grant) bool { return g.Thread != "" && g.Thread == thread })
 }
 
-// anyThread reports whether there is a thread whose runs the permission covers.
+// anyThread reports whether a grant with the verb names a thread.
 func (p permission) anyThread(verb event.Verb) bool {
 	return p.has(verb, func(g *event.Grant) bool { return g.Thread != "" })
 }

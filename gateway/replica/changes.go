@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
@@ -31,6 +32,10 @@ type Changes struct {
 		Changes(ctx context.Context, from event.Offset, max int) (event.ChangePage, error)
 		WatchChanges() flow.Watch
 	}
+	// Prefix and ThreadPrefix limit Visible to the runs that have them.
+	Prefix, ThreadPrefix string
+	// Until is when Visible stops passing over changes. If it is zero, Visible reads to the tail.
+	Until time.Time
 }
 
 // Read reads the stream of changes from an offset, from this node's state. If the offset is no longer kept,
@@ -60,28 +65,31 @@ type VisibleChanges struct {
 // Visible is like Read, but leaves out changes of runs that the caller may not see. It reads on until there is something
 // to show, or to the tail.
 func (l Changes) Visible(ctx context.Context, from event.Offset, limit int) (v VisibleChanges, err error) {
-	_, shown, err := access.Of(ctx).List("")
+	_, shown, err := access.ListRuns(access.Of(ctx))
 	if err != nil {
 		return v, err
 	}
-	for v.Next = from; ; {
-		page, err := l.Read(ctx, v.Next, limit)
+	wanted := event.RunQuery{Prefix: l.Prefix, ThreadPrefix: l.ThreadPrefix}
+	v.Next = from
+	for most := limit; ; most = max(limit, passedAtOnce) {
+		page, err := l.Read(ctx, v.Next, most)
 		if err != nil {
 			return v, err
 		}
-		for i := range page.Changes {
-			if shown(string(page.Changes[i].RunID)) {
-				v.Changes = append(v.Changes, page.Changes[i])
-				v.Offsets = append(v.Offsets, v.Next+event.Offset(i))
+		for i := 0; i < len(page.Changes) && len(v.Changes) < limit; i, v.Next = i+1, v.Next+1 {
+			if c := &page.Changes[i]; shown(c.RunID, c.ThreadID) && wanted.HasPrefixes(c.RunID, c.ThreadID) {
+				v.Changes, v.Offsets = append(v.Changes, *c), append(v.Offsets, v.Next)
 			}
 		}
 		v.First, v.Tail = page.First, page.Tail
-		v.Next += event.Offset(len(page.Changes))
-		if len(v.Changes) > 0 || len(page.Changes) == 0 {
+		if len(v.Changes) > 0 || len(page.Changes) == 0 || !l.Until.IsZero() && !time.Now().Before(l.Until) {
 			return v, nil
 		}
 	}
 }
+
+// passedAtOnce is how many changes Visible reads at once after a page without one to show.
+const passedAtOnce = 1000
 
 // Watch subscribes to the stream.
 func (l Changes) Watch() flow.Watch { return l.State.WatchChanges() }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/request"
 )
 
 // Proposer is the part of a replicated log that accepts commands.
@@ -30,7 +31,7 @@ func (l Log) Propose(ctx context.Context, cmd event.Command) (event.Result, erro
 	if l.State != nil {
 		cmd = l.State.forMembers(cmd)
 	}
-	res, err := l.Proposer.Propose(ctx, cmd)
+	res, err := l.Proposer.Propose(ctx, request.WithCondition(ctx, cmd))
 	if err == nil && l.State != nil {
 		l.State.Wrote(cmd, res.Index)
 	}

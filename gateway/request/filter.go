@@ -33,7 +33,7 @@ func isFilter(parameter string) bool {
 	name, _, _ = strings.Cut(name, ".")
 	return slices.ContainsFunc(filterWords, func(word string) bool {
 		suffix, ok := strings.CutPrefix(name, word)
-		return ok && slices.Contains([]string{"", "s", "es", "id", "ids", "name"}, suffix)
+		return ok && slices.Contains([]string{"", "s", "es", "id", "ids", "name", "prefix", "idprefix"}, suffix)
 	})
 }
 
@@ -70,6 +70,15 @@ func namesObject(c *gin.Context, name string, values []string) bool {
 	}
 	id, err := PathID(c, name)
 	return err == nil && slices.Equal(values, []string{id})
+}
+
+// Prefix reads the beginning of an id.
+func (q *Query) Prefix(name string) string {
+	prefix := q.Text(name)
+	if len(prefix) > event.MaxIDBytes {
+		q.Fail(name, "is longer than any id")
+	}
+	return prefix
 }
 
 // maxLabels limits the filters for metadata in one request.

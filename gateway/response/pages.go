@@ -6,7 +6,7 @@ import "net/http"
 var (
 	anyOrigin   = []string{"*"}
 	pageMethods = []string{"GET, POST, PUT, PATCH, DELETE, HEAD, OPTIONS"}
-	pageSends   = []string{"Accept, Authorization, Cache-Control, Content-Type, Expected-Offset, Idempotency-Key, If-None-Match, Last-Event-ID, " +
+	pageSends   = []string{"Accept, Authorization, Cache-Control, Content-Type, Expected-Offset, Idempotency-Key, If-Match, If-None-Match, Last-Event-ID, " +
 		"Producer-Epoch, Producer-Id, Producer-Seq, Run-Epoch, Run-Holder, Run-Lease-Ms, Run-Takeover-Ms, Run-Thread, Runlog-Now, Runlog-Path, " +
 		"Stream-Closed, Stream-Expires-At, Stream-Fork-Offset, Stream-Fork-Sub-Offset, Stream-Forked-From, Stream-Seq, Stream-TTL"}
 	pageSees = []string{"Allow, Content-Encoding, Content-Type, ETag, Location, Producer-Epoch, Producer-Expected-Seq, Producer-Received-Seq, " +

@@ -156,7 +156,7 @@ func (api *API) listRuns(c *gin.Context) error {
 		Status: event.Status(q.OneOf("status", "", "running", "completed", "waiting", "cancelled", "failed", "lost")),
 		Lease:  event.LeaseState(q.OneOf("lease", "", "held", "lapsed", "released", "none")),
 		Holder: event.HolderID(q.ID("holder")), ThreadID: event.ThreadID(q.ID("threadId")),
-		ParentRunID: event.RunID(q.ID("parentRunId")), Prefix: q.Text("prefix"),
+		ParentRunID: event.RunID(q.ID("parentRunId")), Prefix: q.Prefix("prefix"), ThreadPrefix: q.Prefix("threadPrefix"),
 		Wait:   event.WaitReason(q.OneOf("wait", "", "thread", "time", "message", "calls", "caller", "limit", "pause", "host")),
 		Caller: event.RunID(q.ID("callerRunId")), Agent: event.AgentName(q.ID("agent")),
 		Metadata: q.Labels(), Since: q.Time("since"), Until: q.Time("until"),
@@ -171,9 +171,6 @@ func (api *API) listRuns(c *gin.Context) error {
 	fresh := replica.FreshnessOf(q)
 	if fresh.Offset != nil {
 		q.Fail("minOffset", "needs a run")
-	}
-	if len(sel.Prefix) > event.MaxIDBytes {
-		q.Fail("prefix", "is longer than any id")
 	}
 	if q.Err != nil {
 		return q.Err
@@ -213,11 +210,9 @@ func runFilter(who *access.Caller, q *event.RunQuery) (shown func(*event.Run) bo
 	if q.ThreadID != "" && who.Thread(event.MayRead, q.ThreadID) == nil {
 		return func(*event.Run) bool { return true }, nil
 	}
-	prefix, covered, err := who.List(q.Prefix)
-	if q.Prefix = prefix; covered == nil {
-		return nil, err
-	}
-	return func(r *event.Run) bool { return covered(string(r.RunID)) }, err
+	granted, covers, err := access.ListRuns(who)
+	q.GrantedPrefix = granted
+	return func(r *event.Run) bool { return covers(r.RunID, r.ThreadID) }, err
 }
 
 // patchRun is PATCH /v1/runs/{runId}.

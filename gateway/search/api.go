@@ -96,15 +96,12 @@ func (api *API) stats(c *gin.Context) error {
 
 func filterOf(q *request.Query) event.RunFilter {
 	f := event.RunFilter{
-		Prefix: q.Text("prefix"), ThreadID: event.ThreadID(q.ID("threadId")), Tool: q.Text("tool"),
+		Prefix: q.Prefix("prefix"), ThreadPrefix: q.Prefix("threadPrefix"), ThreadID: event.ThreadID(q.ID("threadId")), Tool: q.Text("tool"),
 		Status: event.Status(q.OneOf("status", "", "running", "completed", "waiting", "cancelled", "failed", "lost")),
 		Since:  q.Time("since"), Until: q.Time("until"), Agent: event.AgentName(q.ID("agent")), Metadata: q.Labels(),
 	}
 	if q.Has("tool") && f.Tool == "" {
 		q.Fail("tool", "is empty")
-	}
-	if len(f.Prefix) > event.MaxIDBytes {
-		q.Fail("prefix", "is longer than any id")
 	}
 	return f
 }

@@ -47,6 +47,9 @@ func (api *API) onStream(h func(*gin.Context, stream) error) request.Handler {
 		BrowserHeaders(c.Writer.Header())
 		name, err := nameOf(c)
 		if err == nil && isControl(name) {
+			if err := request.RefuseCondition(c.Request); err != nil {
+				return err
+			}
 			return api.control(c)
 		}
 		if _, refused := access.Authenticate(c); refused != nil {
@@ -60,6 +63,9 @@ func (api *API) onStream(h func(*gin.Context, stream) error) request.Handler {
 			return err
 		}
 		if err := allow(c, s); err != nil {
+			return err
+		}
+		if err := setCondition(c, s); err != nil {
 			return err
 		}
 		if run, ok := s.(runStream); ok {
@@ -279,13 +285,3 @@ func (api *API) head(c *gin.Context, s stream) error {
 }
 
 var noStore = []string{"no-store"}
-
-// etagOf returns the ETag for a read from start. The generation separates streams that had the same name one
-// after the other. closed is included because a close without a message changes the answer but not the end.
-func etagOf(s *event.Stream, start, end event.Offset, closed bool) string {
-	tag := `"` + string(s.Generation) + ":" + start.String() + ":" + end.String()
-	if closed {
-		tag += ":c"
-	}
-	return tag + `"`
-}

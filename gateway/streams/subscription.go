@@ -3,6 +3,7 @@ package streams
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"net/http"
 	"net/url"
 	"strings"
@@ -136,6 +137,14 @@ func (api *subscriptionAPI) subscribe(c *gin.Context, id event.SubscriptionID) e
 	cfg, err := api.readSubscription(c)
 	if err != nil {
 		return err
+	}
+	if watchesOnlyChanges(&cfg) {
+		// Earlier versions have accepted it, and a program may repeat its request.
+		if _, err := api.fresh(c, id); errors.Is(err, event.ErrSubscriptionNotFound) {
+			return badControl("the stream _runs wakes no subscription; follow GET /v1/changes, or subscribe with ready")
+		} else if err != nil {
+			return err
+		}
 	}
 	cmd := &event.Subscribe{ID: id, Config: cfg, Base: baseURL(c.Request)}
 	for _, b := range [][]byte{cmd.Keys.Seed[:], cmd.Keys.Token[:], cmd.Key[:]} {

@@ -66,6 +66,12 @@ func (api *subscriptionAPI) readSubscription(c *gin.Context) (cfg event.Subscrip
 	return cfg, nil
 }
 
+// watchesOnlyChanges reports whether a subscription names the stream of changes and nothing else.
+func watchesOnlyChanges(cfg *event.SubscriptionConfig) bool {
+	other := func(name event.StreamName) bool { return name != "" && name != changesName }
+	return cfg.Ready == nil && !other(event.StreamName(cfg.Pattern)) && !slices.ContainsFunc(cfg.Streams, other)
+}
+
 // nameList reads the member streams. It returns the names sorted and without duplicates.
 func nameList(o *request.Object) (names []event.StreamName, err error) {
 	list, ok := o.Get("streams")

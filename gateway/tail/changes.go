@@ -52,6 +52,7 @@ func (api *ChangeAPI) getChanges(c *gin.Context) error {
 	q := request.NewQuery(c.Request)
 	f := &changeFeed{changes: api.Changes, replica: api.State, limit: q.Count("limit", 0, 1, maxPageChanges), follow: q.Flag("live", true), fresh: replica.FreshnessOf(q)}
 	wait := time.Duration(q.Count("waitMs", 0, 0, int(maxWait.Milliseconds()))) * time.Millisecond
+	f.changes.Prefix, f.changes.ThreadPrefix = q.Prefix("prefix"), q.Prefix("threadPrefix")
 	if f.tail = q.Text("from") == "tail"; f.tail && q.Has("after") {
 		q.Fail("after", "cannot be given together with from")
 	}
@@ -63,6 +64,9 @@ func (api *ChangeAPI) getChanges(c *gin.Context) error {
 		q.Fail("minOffset", "needs a run")
 	}
 	as := request.AcceptedForm(c.Request.Header)
+	if q.Flag("partial", false) && as == request.FormJSON {
+		f.changes.Until = time.Now().Add(wait)
+	}
 	if as == request.FormSSE && q.Err == nil {
 		var from event.Offset
 		if q.Resume(c.Request.Header, &from) {
@@ -168,11 +172,13 @@ func (f *changeFeed) send(ctx context.Context) (flow.Next, error) {
 // page answers with one JSON page. If there is no change yet, it waits for one, at most for the given time.
 func (f *changeFeed) page(wait time.Duration) error {
 	ctx := f.C.Request.Context()
+	end := time.Now().Add(wait)
 	page, err := f.locate(ctx)
 	if err != nil {
 		return err
 	}
-	if wait > 0 && len(page.Changes) == 0 {
+	if wait = time.Until(end); wait > 0 && len(page.Changes) == 0 {
+		f.next = page.Next
 		if err := f.poll(ctx, wait, &page); err != nil {
 			return err
 		}
@@ -185,7 +191,8 @@ func (f *changeFeed) page(wait time.Duration) error {
 		Changes []placed     `json:"changes"`
 		First   event.Offset `json:"first"`
 		Tail    event.Offset `json:"tail"`
-	}{make([]placed, len(page.Changes)), page.First, page.Tail}
+		Next    event.Offset `json:"next"`
+	}{make([]placed, len(page.Changes)), page.First, page.Tail, page.Next}
 	for i, change := range page.Changes {
 		answer.Changes[i] = placed{page.Offsets[i], change}
 	}

@@ -47,6 +47,8 @@ type Reader interface {
 	Thread(ctx context.Context, id event.ThreadID, q event.ThreadQuery) (event.ThreadView, error)
 	// ThreadEnd returns only the cursor of Thread. It never waits for the archive.
 	ThreadEnd(ctx context.Context, id event.ThreadID) (event.ThreadCursor, error)
+	// ThreadHas reports whether a reader can continue at a cursor, in a thread with that end.
+	ThreadHas(ctx context.Context, id event.ThreadID, at, end event.ThreadCursor) (bool, error)
 	// Threads lists threads by their last activity, newest first.
 	Threads(ctx context.Context, prefix string, limit int, cursor string) ([]event.ThreadSummary, string, error)
 	// FilterThreads is Threads for those that a filter selects.

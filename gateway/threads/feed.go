@@ -1,7 +1,6 @@
 package threads
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -17,7 +16,7 @@ import (
 	"github.com/runlog/runlog/internal/sse"
 )
 
-// beyondThread is the error for a cursor after the end of a thread.
+// beyondThread is the error for a cursor after the end of a thread, or in a part that a restore has lost.
 type beyondThread struct {
 	After  event.ThreadCursor
 	Cursor event.ThreadCursor // the thread's end
@@ -26,7 +25,8 @@ type beyondThread struct {
 
 // Error names the end of the thread.
 func (e *beyondThread) Error() string {
-	return "cursor " + string(e.form.append(nil, e.After)) + " is beyond the end of the thread, " + string(e.form.append(nil, e.Cursor))
+	return "cursor " + string(e.form.append(nil, e.After)) + " is beyond the end of the thread, " + string(e.form.append(nil, e.Cursor)) +
+		", or a restore has lost its event"
 }
 
 // Is makes it an out-of-range error: a node that is behind may not have reached the cursor yet.
@@ -38,10 +38,6 @@ func (e *beyondThread) Problem() (code string, fields any) {
 		After  string `json:"after"`
 		Cursor string `json:"cursor"`
 	}{string(e.form.append(nil, e.After)), string(e.form.append(nil, e.Cursor))}
-}
-
-func compareCursors(a, b event.ThreadCursor) int {
-	return cmp.Or(cmp.Compare(a.Ordinal, b.Ordinal), cmp.Compare(a.Offset, b.Offset))
 }
 
 // feed streams a thread to one reader: the events of all runs in order, each event once, then new events
@@ -123,7 +119,11 @@ func (t *feed) locate(ctx context.Context) (first event.ThreadRecordPage, err er
 	}
 	err = t.replica.Prove(ctx, func() error {
 		end, err := t.threads.ThreadEnd(ctx, t.thread)
-		if err == nil && compareCursors(t.after, end) > 0 {
+		if err != nil {
+			return err
+		}
+		has, err := t.threads.ThreadHas(ctx, t.thread, t.after, end)
+		if err == nil && !has {
 			err = &beyondThread{t.after, end, t.cursors}
 		}
 		if err == nil {
