@@ -19,12 +19,16 @@ type PlacedChange struct {
 	event.Change
 }
 
-// ChangesFrom selects the first change to read.
+// ChangesFrom selects the changes to read.
 type ChangesFrom struct {
 	Offset event.Offset // of the first change to read
 	// Oldest starts with the oldest stored change. Tail starts with the next new change. Offset is ignored if
 	// either is set.
 	Oldest, Tail bool
+	// Prefix and ThreadPrefix select runs by their own ids and by those of their threads. They need [event.LevelChanges].
+	Prefix, ThreadPrefix string
+	// Edits adds deletions, purges and patches: see [event.ChangeKind.IsEdit]. It needs that level, too.
+	Edits bool
 }
 
 // Changes follows the changes of all runs: first the stored ones (24 hours), then new ones. Each change comes
@@ -35,11 +39,11 @@ type ChangesFrom struct {
 //   - the error of ctx, when ctx is done;
 //   - [ErrUnavailable], when no server has answered for Config.RetryFor;
 //   - a [*Problem] with the code changes_gone, when the requested changes are no longer stored. In this case
-//     list the runs, then start at the tail.
+//     list the runs, then start at the tail. [Client.Sync] does that.
 func (c *Client) Changes(ctx context.Context, from ChangesFrom) iter.Seq2[PlacedChange, error] {
 	return func(yield func(PlacedChange, error) bool) {
-		t := &changesTail{s: c.servers, next: from.Offset}
-		err := t.locate(ctx, from)
+		t := &changesTail{s: c.servers, next: from.Offset, wanted: from}
+		err := t.locate(ctx)
 		if err == nil {
 			f := &follower{s: c.servers, request: t.request, read: func(f *frames) (end, error) { return t.read(f, yield) }, place: func() string { return t.next.String() }}
 			err = f.follow(ctx)
@@ -53,20 +57,27 @@ func (c *Client) Changes(ctx context.Context, from ChangesFrom) iter.Seq2[Placed
 // ChangesTail returns the offset that the next change will get. To miss nothing, call ChangesTail first, then
 // list the runs, then follow the changes from this offset.
 func (c *Client) ChangesTail(ctx context.Context) (event.Offset, error) {
-	t := &changesTail{s: c.servers}
-	err := t.locate(ctx, ChangesFrom{Tail: true})
+	t := &changesTail{s: c.servers, wanted: ChangesFrom{Tail: true}}
+	err := t.locate(ctx)
 	return t.next, err
 }
 
 // changesTail is the state of one call of Changes.
 type changesTail struct {
-	s    *servers
-	next event.Offset
+	s      *servers
+	next   event.Offset
+	wanted ChangesFrom
 }
 
 // locate reads the first offset from the server. If the connection then breaks before the first change, the
 // next one starts at the same place.
-func (t *changesTail) locate(ctx context.Context, from ChangesFrom) error {
+func (t *changesTail) locate(ctx context.Context) error {
+	from := t.wanted
+	if from.Prefix != "" || from.ThreadPrefix != "" || from.Edits {
+		if err := t.s.RequireLevel(ctx, event.LevelChanges, "changes with a prefix or with edits"); err != nil {
+			return err
+		}
+	}
 	if !from.Oldest && !from.Tail {
 		return nil
 	}
@@ -83,6 +94,8 @@ func (t *changesTail) locate(ctx context.Context, from ChangesFrom) error {
 func (t *changesTail) request(ctx context.Context, at uint32) (*http.Request, error) {
 	r := streamCall("/v1/changes")
 	r.query.Set("from", t.next.String())
+	setText(r.query, "prefix", t.wanted.Prefix)
+	setText(r.query, "threadPrefix", t.wanted.ThreadPrefix)
 	return t.s.request(ctx, at, r)
 }
 
@@ -103,7 +116,7 @@ func (t *changesTail) read(f *frames, yield func(PlacedChange, error) bool) (end
 			return endLost, errFrame
 		}
 		t.next++
-		if !yield(change, nil) {
+		if (t.wanted.Edits || !change.Change.Change.IsEdit()) && !yield(change, nil) {
 			return endStopped, nil
 		}
 	}

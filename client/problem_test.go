@@ -68,9 +68,10 @@ var fields = map[string]struct {
 
 	event.CodeNotReady: {map[string]any{"wait": map[string]any{"for": "time", "until": 5}, "agent": "a"},
 		&event.NotReady{Wait: &event.Wait{For: event.WaitTime, Until: 5}, Agent: "a"}, event.ErrNotReady},
-	event.CodeNotRetryable:   {map[string]any{"reason": "status"}, &event.NotRetryable{Reason: event.RetryStatus}, event.ErrNotRetryable},
-	event.CodeThreadNotFound: {nil, &event.ThreadNotFound{}, event.ErrThreadNotFound},
-	event.CodeQueueFull:      {map[string]any{"limit": 100}, &event.QueueFull{Limit: 100}, event.ErrQueueFull},
+	event.CodeNotRetryable:       {map[string]any{"reason": "status"}, &event.NotRetryable{Reason: event.RetryStatus}, event.ErrNotRetryable},
+	event.CodePreconditionFailed: {nil, &event.PreconditionFailed{}, event.ErrPreconditionFailed},
+	event.CodeThreadNotFound:     {nil, &event.ThreadNotFound{}, event.ErrThreadNotFound},
+	event.CodeQueueFull:          {map[string]any{"limit": 100}, &event.QueueFull{Limit: 100}, event.ErrQueueFull},
 
 	event.CodeTooLarge:         {map[string]any{"what": "body", "limit": 10}, &event.TooLarge{What: "body", Limit: 10}, event.ErrTooLarge},
 	event.CodeOffsetOutOfRange: {map[string]any{"offset": 8, "tail": 4}, &event.OffsetOutOfRange{Offset: 8, Tail: 4}, event.ErrOffsetOutOfRange},

@@ -156,6 +156,8 @@ func (c *Client) Runs(ctx context.Context, q event.RunQuery) iter.Seq2[event.Run
 // checkRunQuery returns an error if a node could ignore one of the filters.
 func (s *servers) checkRunQuery(ctx context.Context, q event.RunQuery) error {
 	switch {
+	case q.ThreadPrefix != "":
+		return s.RequireLevel(ctx, event.LevelChanges, "the filter threadPrefix")
 	case q.Wait == event.WaitPause:
 		return s.RequireLevel(ctx, event.LevelJobs, "the filter wait=pause")
 	case !q.Metadata.IsZero() || q.Since != nil || q.Until != nil:
@@ -191,6 +193,7 @@ func runQuery(q event.RunQuery) url.Values {
 	setText(v, "wait", string(q.Wait))
 	setFilters(v, q.Agent, q.Metadata, q.Since, q.Until)
 	setText(v, "prefix", q.Prefix)
+	setText(v, "threadPrefix", q.ThreadPrefix)
 	setText(v, "cursor", q.Cursor)
 	if q.ExpiresWithinMs != nil {
 		v.Set("expiresWithinMs", strconv.FormatInt(*q.ExpiresWithinMs, 10))

@@ -42,6 +42,11 @@ func (c *finder) Stats(ctx context.Context, f event.RunFilter) (event.Stats, err
 
 // scanRuns is scan for a request with a filter. It fails if a node could ignore a part of the filter.
 func (c *finder) scanRuns(ctx context.Context, path string, f event.RunFilter, q url.Values, v any) error {
+	if f.ThreadPrefix != "" {
+		if err := c.RequireLevel(ctx, event.LevelChanges, "the filter threadPrefix"); err != nil {
+			return err
+		}
+	}
 	if f.Agent != "" || !f.Metadata.IsZero() {
 		if err := c.RequireLevel(ctx, event.LevelRetries, "the filters metadata and agent"); err != nil {
 			return err
@@ -53,6 +58,7 @@ func (c *finder) scanRuns(ctx context.Context, path string, f event.RunFilter, q
 func filterQuery(f event.RunFilter) url.Values {
 	v := url.Values{}
 	setText(v, "prefix", f.Prefix)
+	setText(v, "threadPrefix", f.ThreadPrefix)
 	setText(v, "threadId", string(f.ThreadID))
 	setText(v, "status", string(f.Status))
 	setText(v, "tool", f.Tool)

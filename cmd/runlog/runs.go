@@ -25,12 +25,14 @@ type runsCmd struct {
 	Prefix string      `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
 	Wait   string      `help:"Only runs without a host that wait for this: thread, time, message, calls, caller, limit, pause or host." enum:",thread,time,message,calls,caller,limit,pause,host" default:"" env:"-" file:"-" placeholder:"REASON"`
 	cli.ListFilter
-	Oldest  bool   `help:"Oldest first."`
-	Within  *int64 `name:"expires-within-ms" help:"Only runs whose lease ends within this number of milliseconds." placeholder:"MS"`
-	Watch   bool   `help:"Print new changes of runs until Ctrl-C. Filter with --prefix, --thread and --holder."`
-	Summary bool   `help:"Add each run's title, and with -o json its tool calls and tokens. A table in a terminal always has titles."`
-	Max     int    `help:"Maximum number of runs. 0: all." default:"100"`
-	Output  string `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
+	Oldest  bool          `help:"Oldest first."`
+	Within  *int64        `name:"expires-within-ms" help:"Only runs whose lease ends within this number of milliseconds." placeholder:"MS"`
+	Watch   bool          `help:"Print new changes of runs until Ctrl-C. Filter with --prefix, --thread-prefix, --thread and --holder."`
+	From    *event.Offset `help:"With --watch: begin at the change with this offset." env:"-" file:"-" placeholder:"OFFSET"`
+	Edits   bool          `help:"With --watch: also print deletions, purges and patches." env:"-" file:"-"`
+	Summary bool          `help:"Add each run's title, and with -o json its tool calls and tokens. A table in a terminal always has titles."`
+	Max     int           `help:"Maximum number of runs. 0: all." default:"100"`
+	Output  string        `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
 
 // Run prints the listing.
@@ -69,7 +71,9 @@ func (c *runsCmd) check() error {
 		return cli.UsageError("--max must not be negative")
 	case c.Watch && (c.Status != "" || c.Lease != "" || c.Parent != "" || c.Caller != "" || c.Wait != "" || c.Agent != "" || c.Oldest || c.Within != nil ||
 		len(c.Metadata) > 0 || c.Since != nil || c.Until != nil):
-		return cli.UsageError("--watch can only be filtered with --prefix, --thread and --holder")
+		return cli.UsageError("--watch can only be filtered with --prefix, --thread-prefix, --thread and --holder")
+	case !c.Watch && (c.From != nil || c.Edits):
+		return cli.UsageError("--from and --edits need --watch")
 	}
 	return nil
 }

@@ -14,15 +14,18 @@ import (
 
 // watch prints changes, one per line, until ctx is done.
 func (c *runsCmd) watch(ctx context.Context, cl *client.Client, w io.Writer) error {
-	tail, err := cl.ChangesTail(ctx)
+	from, err := cl.ChangesTail(ctx)
 	if err != nil {
 		return err
 	}
+	if c.From != nil {
+		from = *c.From
+	}
 	print := c.changePrinter(w)
 	if c.Output == "text" {
-		fmt.Fprintf(w, "watching, starting at change %d\n", tail)
+		fmt.Fprintf(w, "watching, starting at change %d\n", from)
 	}
-	for change, err := range cl.Changes(ctx, client.ChangesFrom{Offset: tail}) {
+	for change, err := range cl.Changes(ctx, client.ChangesFrom{Offset: from, ThreadPrefix: c.ThreadPrefix, Edits: c.Edits}) {
 		if err != nil {
 			if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 				return nil
@@ -47,9 +50,17 @@ func (c *runsCmd) wants(change *event.Change) bool {
 
 func (c *runsCmd) changePrinter(w io.Writer) func(client.PlacedChange) error {
 	if c.Output == "json" {
-		return func(p client.PlacedChange) error { return cli.PrintJSONLine(w, p.Change) }
+		type placed struct {
+			Offset event.Offset `json:"offset"`
+			event.Change
+		}
+		return func(p client.PlacedChange) error { return cli.PrintJSONLine(w, placed(p)) }
 	}
 	return func(p client.PlacedChange) error {
+		if p.Change.Change.IsEdit() {
+			_, err := fmt.Fprintf(w, "%s  %-15s %s\n", cli.Clock(p.Time), p.Change.Change, cli.OneLine(string(p.RunID)))
+			return err
+		}
 		holder := ""
 		if p.Holder != "" {
 			holder = " by " + cli.OneLine(string(p.Holder))

@@ -35,8 +35,10 @@ type history struct {
 	retries      []*retry
 	disturbances []*disturbance
 	periods      []*period
-	backup       *backup // for the drill
-	leapt        bool    // the clock of the whole cluster has jumped ahead. To the cluster, that time has passed
+	backup       *backup               // for the drill
+	backedUp     []client.PlacedChange // the changes in restored backups
+	database     *database
+	leapt        bool // the clock of the whole cluster has jumped ahead. To the cluster, that time has passed
 	violations   []violation
 }
 

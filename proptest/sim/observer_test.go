@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,29 +13,54 @@ import (
 
 var latest = client.View{Read: client.Read{Linearizable: true}}
 
-// observe notes the changes of all runs. It reads each run at its end, before retention removes it.
+// observe notes the changes of all runs. After a restore, it takes those that it has missed from the backup.
 func (s *simulation) observe() {
-	for c, err := range s.client.Changes(s.ctx, client.ChangesFrom{}) {
-		if err != nil {
-			s.expect("", err)
-			return
-		}
-		text, ended := fmt.Sprintf("%s is %s, epoch %d %s", c.RunID, c.Change.Change, c.Epoch, c.Holder), c.Status != event.StatusRunning
-		if ended {
-			text = fmt.Sprintf("%s ends as %s", c.RunID, c.Status)
-		}
-		var r *run
-		s.note(c.ThreadID, text, func(now moment) {
-			if r = s.history.run(c.RunID); r.changes == nil {
-				r.thread, s.created = c.ThreadID, append(s.created, r)
-				s.noteScheduled(r)
+	for {
+		for c, err := range s.client.Changes(s.ctx, client.ChangesFrom{Offset: s.observed, Edits: true}) {
+			var gone struct{ First event.Offset }
+			if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == "changes_gone" && json.Unmarshal(p.Raw, &gone) == nil {
+				s.observeBackup(gone.First)
+			} else if err != nil {
+				s.expect("", err)
+				return
+			} else {
+				s.noteChange(c)
 			}
-			r.changes = append(r.changes, change{c, now})
-		})
-		if c.Change.Change == event.ChangeEnded || c.Change.Change == event.ChangeWaiting {
-			s.noteEnd(r)
 		}
-		s.locked(func() { s.observed = c.Offset + 1 })
+	}
+}
+
+func (s *simulation) observeBackup(until event.Offset) {
+	var missed []client.PlacedChange
+	s.locked(func() {
+		missed = where(s.backedUp, func(c client.PlacedChange) bool { return c.Offset >= s.observed && c.Offset < until })
+	})
+	for _, c := range missed {
+		s.noteChange(c)
+	}
+	s.locked(func() { s.observed = until })
+}
+
+// noteChange reads a run at its end, before retention removes it.
+func (s *simulation) noteChange(c client.PlacedChange) {
+	defer s.locked(func() { s.observed = c.Offset + 1 })
+	if c.Change.Change.IsEdit() {
+		return
+	}
+	text, ended := fmt.Sprintf("%s is %s, epoch %d %s", c.RunID, c.Change.Change, c.Epoch, c.Holder), c.Status != event.StatusRunning
+	if ended {
+		text = fmt.Sprintf("%s ends as %s", c.RunID, c.Status)
+	}
+	var r *run
+	s.note(c.ThreadID, text, func(now moment) {
+		if r = s.history.run(c.RunID); r.changes == nil {
+			r.thread, s.created = c.ThreadID, append(s.created, r)
+			s.noteScheduled(r)
+		}
+		r.changes = append(r.changes, change{c, now})
+	})
+	if c.Change.Change == event.ChangeEnded || c.Change.Change == event.ChangeWaiting {
+		s.noteEnd(r)
 	}
 }
 

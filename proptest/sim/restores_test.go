@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -94,6 +95,9 @@ func (s *simulation) restore(b *backup, pause *period) {
 		s.must(os.RemoveAll(dir))
 		info, _, err := fsm.RestoreBackup(s.ctx, file, fsm.Config{Dir: filepath.Join(dir, "state"), Fatal: func(err error) { s.t.Error(err) }})
 		s.must(err)
+		if i == 0 {
+			s.readBackedUp(filepath.Join(dir, "state"))
+		}
 		s.must(offline.Seed(offline.SeedConfig{
 			Dir: dir, NodeID: m.ID, LogStore: logstore.Bolt, Members: members, ClusterID: id, Index: info.Index, Term: info.Term, Paused: pause != nil,
 		}))
@@ -107,6 +111,21 @@ func (s *simulation) restore(b *backup, pause *period) {
 	for i := range s.nodes {
 		s.cluster.Open(i)
 	}
+}
+
+// readBackedUp keeps the changes of a restored state for the observer, because the new cluster begins without them.
+func (s *simulation) readBackedUp(dir string) {
+	m, err := fsm.Open(fsm.Config{Dir: dir, Fatal: func(err error) { s.t.Error(err) }})
+	s.must(err)
+	bounds, err1 := m.Changes(s.ctx, 0, 0)
+	page, err2 := m.Changes(s.ctx, bounds.First, math.MaxInt)
+	s.must(errors.Join(err1, err2, m.Close()))
+	s.locked(func() {
+		s.backedUp = where(s.backedUp, func(c client.PlacedChange) bool { return c.Offset < page.First }) // from earlier moves
+		for i, c := range page.Changes {
+			s.backedUp = append(s.backedUp, client.PlacedChange{Offset: page.First + event.Offset(i), Change: c})
+		}
+	})
 }
 
 func (s *simulation) must(err error) {
@@ -149,7 +168,8 @@ func (s *simulation) backUpForDrill() {
 
 func (s *simulation) newDrill() *simulation {
 	h := newHistory(s.setting)
-	h.script, h.original, h.hostFaults = s.script, s.history, false
+	h.script, h.original, h.database, h.hostFaults = s.script, s.history, s.database, false
+	h.backedUp = s.backedUp
 	drill := newSimulation(s.t, h)
 	drill.cluster = s.cluster
 	drill.connectUsers()
@@ -161,6 +181,7 @@ func (s *simulation) runDrill() {
 	pause := s.pauseOfAll()
 	s.restore(s.original.backup, pause)
 	s.goroutines.Go(s.observe)
+	s.goroutines.Go(s.consume)
 	s.rest(s.window() + s.lease + 2*time.Second)
 	s.startHosts("drill")
 	s.rest(2 * time.Second)

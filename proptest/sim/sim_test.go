@@ -203,6 +203,7 @@ func newSimulation(t *testing.T, h *history) *simulation {
 
 func start(t *testing.T, set setting) *simulation {
 	s := newSimulation(t, newHistory(set))
+	s.database = newDatabase(s.seed)
 	g := s.generator()
 	if s.plan(g); s.queue {
 		s.planJobs(g)
@@ -225,6 +226,8 @@ func (s *simulation) run() {
 		s.limitRuns()
 	}
 	s.goroutines.Go(s.observe)
+	s.goroutines.Go(s.consume)
+	s.act(s.editDuringStorm)
 	s.startHosts("host")
 	if s.queue {
 		s.startOperator()
@@ -237,6 +240,7 @@ func (s *simulation) run() {
 func (s *simulation) finish() {
 	s.awaitQuiet()
 	s.readResults()
+	s.checkCopy()
 	if s.nodes > 1 {
 		s.cluster.RequireSameState()
 	}

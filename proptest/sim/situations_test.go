@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/proptest/sim/program"
@@ -52,6 +53,8 @@ func fault(name string) situation {
 
 func situations() []situation {
 	all := []situation{
+		consumed(client.SyncListed), consumed(client.SyncProgress), consumed(event.ChangeDeleted), consumed(event.ChangePurged),
+		consumed(event.ChangeUpdated), consumed(event.ChangeThreadUpdated),
 		{"a step is cut off and runs again", inAttempt(func(a *attempt) bool { return a.number > 1 && a.Retry == nil && a.stay.RetryOf == "" })},
 		{"a step is interrupted", inOutcome(func(o *outcome) bool { return o.failure != nil && errors.Is(o.failure, steps.ErrInterrupted) })},
 		{"a step tries again", inAttempt(func(a *attempt) bool { return a.Flaky > 0 && a.end == returned })},

@@ -13,14 +13,15 @@ import (
 
 // RunFilter has the flags that select the runs of a search or of statistics.
 type RunFilter struct {
-	Prefix   string          `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
-	Thread   string          `help:"Only runs of this thread." placeholder:"ID"`
-	Status   string          `help:"Only runs with this status: running, completed, waiting, cancelled, failed or lost." enum:",running,completed,waiting,cancelled,failed,lost" default:"" placeholder:"STATUS"`
-	Tool     string          `help:"Only runs that called this tool." placeholder:"NAME"`
-	Since    *TimeFlag       `help:"Only runs that started at this time or later: an age such as 2h or 7d, a date, or 0 for all runs." placeholder:"TIME"`
-	Until    *TimeFlag       `help:"Only runs that started before this time." placeholder:"TIME"`
-	Agent    event.AgentName `type:"word" help:"Only runs for the agent with this name." env:"-" file:"-" placeholder:"NAME"`
-	Metadata []LabelFlag     `help:"Only runs with this value in their metadata. Repeat the flag for more values." sep:"none" env:"-" file:"-" placeholder:"NAME=VALUE"`
+	Prefix       string          `help:"Only runs whose id begins with this text." placeholder:"TEXT"`
+	ThreadPrefix string          `help:"Only runs whose thread has an id that begins with this text." env:"-" file:"-" placeholder:"TEXT"`
+	Thread       string          `help:"Only runs of this thread." placeholder:"ID"`
+	Status       string          `help:"Only runs with this status: running, completed, waiting, cancelled, failed or lost." enum:",running,completed,waiting,cancelled,failed,lost" default:"" placeholder:"STATUS"`
+	Tool         string          `help:"Only runs that called this tool." placeholder:"NAME"`
+	Since        *TimeFlag       `help:"Only runs that started at this time or later: an age such as 2h or 7d, a date, or 0 for all runs." placeholder:"TIME"`
+	Until        *TimeFlag       `help:"Only runs that started before this time." placeholder:"TIME"`
+	Agent        event.AgentName `type:"word" help:"Only runs for the agent with this name." env:"-" file:"-" placeholder:"NAME"`
+	Metadata     []LabelFlag     `help:"Only runs with this value in their metadata. Repeat the flag for more values." sep:"none" env:"-" file:"-" placeholder:"NAME=VALUE"`
 }
 
 // Validate rejects filters that no run can match. The parser calls it.
@@ -29,10 +30,11 @@ func (f *RunFilter) Validate() error { return CheckFilters(f.Since, f.Until, f.M
 // ListFilter has the flags that lists of runs share with a [RunFilter]. They do not come from the environment or from a
 // file, where they are meant for other commands.
 type ListFilter struct {
-	Agent    event.AgentName `type:"word" help:"Only runs for the agent with this name." env:"-" file:"-" placeholder:"NAME"`
-	Metadata []LabelFlag     `help:"Only runs with this value in their metadata. Repeat the flag for more values." sep:"none" env:"-" file:"-" placeholder:"NAME=VALUE"`
-	Since    *TimeFlag       `help:"Only runs that started at this time or later: an age such as 2h or 7d, or a date." env:"-" file:"-" placeholder:"TIME"`
-	Until    *TimeFlag       `help:"Only runs that started before this time." env:"-" file:"-" placeholder:"TIME"`
+	ThreadPrefix string          `help:"Only runs whose thread has an id that begins with this text." env:"-" file:"-" placeholder:"TEXT"`
+	Agent        event.AgentName `type:"word" help:"Only runs for the agent with this name." env:"-" file:"-" placeholder:"NAME"`
+	Metadata     []LabelFlag     `help:"Only runs with this value in their metadata. Repeat the flag for more values." sep:"none" env:"-" file:"-" placeholder:"NAME=VALUE"`
+	Since        *TimeFlag       `help:"Only runs that started at this time or later: an age such as 2h or 7d, or a date." env:"-" file:"-" placeholder:"TIME"`
+	Until        *TimeFlag       `help:"Only runs that started before this time." env:"-" file:"-" placeholder:"TIME"`
 }
 
 // Validate rejects filters that no run can match. The parser calls it.
@@ -40,6 +42,7 @@ func (f *ListFilter) Validate() error { return CheckFilters(f.Since, f.Until, f.
 
 // AddTo adds the filters to a query.
 func (f *ListFilter) AddTo(q *event.RunQuery) {
+	q.ThreadPrefix = f.ThreadPrefix
 	q.Agent, q.Metadata, q.Since, q.Until = f.Agent, Labels(f.Metadata), (*event.Time)(f.Since), (*event.Time)(f.Until)
 }
 
@@ -81,7 +84,7 @@ func Labels(flags []LabelFlag) event.Labels {
 // Filter returns the filter that the flags describe.
 func (f *RunFilter) Filter() event.RunFilter {
 	return event.RunFilter{
-		Prefix: f.Prefix, ThreadID: event.ThreadID(f.Thread), Status: event.Status(f.Status), Tool: f.Tool,
+		Prefix: f.Prefix, ThreadPrefix: f.ThreadPrefix, ThreadID: event.ThreadID(f.Thread), Status: event.Status(f.Status), Tool: f.Tool,
 		Since: (*event.Time)(f.Since), Until: (*event.Time)(f.Until), Agent: f.Agent, Metadata: Labels(f.Metadata),
 	}
 }

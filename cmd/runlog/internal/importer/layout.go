@@ -39,7 +39,7 @@ type extent struct {
 }
 
 // errForeign is the error for a file of another program, whose objects have a type, too.
-var errForeign = errors.New("the file has no AG-UI event, such as RUN_STARTED or TEXT_MESSAGE_CONTENT; to bring in a chat, create a run with its messages as the input")
+var errForeign = errors.New("the file has no AG-UI event, such as RUN_STARTED or TEXT_MESSAGE_CONTENT; to bring in a chat, append RUN_STARTED with its messages as the input and RUN_FINISHED in one request")
 
 // readLayout reads a whole stream. It stops at the first error.
 func readLayout(ctx context.Context, in io.Reader) (*layout, error) {
