@@ -45,6 +45,9 @@ export declare function invoke<CallOptions, Tools extends ToolSet, Runtime exten
 /** Returns a conversation for `useChat`. An answer is one message. Its id is the id of its question with `-answer`. */
 export declare function toUIMessages<Message extends UIMessage = UIMessage>(history: Conversation): Message[];
 
+/** Returns the AG-UI messages for a chat of `useChat`, so that you can import it. `toUIMessages` is the reverse. */
+export declare function fromUIMessages(messages: readonly UIMessage[]): import("./index.js").Message[];
+
 /**
  * Returns a conversation for a model. Each call has a result. `tools` are needed for their `toModelOutput`. The `system` and
  * `developer` messages that a ticket without `write` has sent are left out, unless you allow them.

@@ -1,5 +1,6 @@
 // runlog for the Vercel AI SDK. ai-sdk.d.ts describes these names.
 export { agentEvents } from "./src/ai-sdk/agent-events.js";
+export { fromUIMessages } from "./src/ai-sdk/from-ui.js";
 export { invoke } from "./src/ai-sdk/invoke.js";
 export { toModelMessages } from "./src/ai-sdk/model-messages.js";
 export { chatTransport } from "./src/ai-sdk/transport.js";

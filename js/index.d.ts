@@ -332,6 +332,8 @@ export interface Usage {
 export interface RunFilter<Name = string> {
   /** The beginning of the run id. */
   prefix?: string;
+  /** The beginning of the id of the run's thread. It needs a cluster with level 12. */
+  threadPrefix?: string;
   threadId?: string;
   status?: RunStatus;
   agent?: Name;
@@ -352,7 +354,7 @@ export interface RunListOptions<Name = string> extends Omit<RunFilter<Name>, "to
 }
 
 /** The filters apply to a thread's id, its metadata, its last activity, and the agent of its newest run. */
-export type ThreadListOptions<Name = string> = Omit<RunListOptions<Name>, "threadId" | "status">;
+export type ThreadListOptions<Name = string> = Omit<RunListOptions<Name>, "threadPrefix" | "threadId" | "status">;
 
 export interface ListedThread {
   threadId: string;
@@ -420,6 +422,35 @@ export interface Change {
   /** In milliseconds since 1970. */
   time: number;
 }
+
+/** A deletion, a purge, or a patch of a run. `threadUpdated` is a patch of a thread, and names its newest run. */
+export interface Edit extends Omit<Change, "change" | "status"> {
+  change: "deleted" | "purged" | "updated" | "threadUpdated";
+  status?: undefined;
+}
+
+export interface ChangesOptions extends Pick<RunFilter, "prefix" | "threadPrefix"> {
+  from?: number | "tail";
+  signal?: AbortSignal;
+}
+
+export interface SyncOptions extends Omit<ChangesOptions, "from"> {
+  /** The last `next` that you have saved, with the same cluster, prefixes and grants. It can need more than 32 bits. */
+  from?: number | bigint | string | null;
+}
+
+/** Tells a program how to update its copy of the runs. */
+export type SyncItem =
+  /** A list begins. Mark all rows. */
+  | { change: "reset"; runId?: undefined; next?: undefined }
+  /** Store the run without the mark. It lacks `usage`, `result` and `error`. */
+  | (RunDetails & { change: "listed"; next?: undefined })
+  /** The list is complete. Remove the marked rows. */
+  | { change: "synced"; runId?: undefined; next: number }
+  /** Read the run again, or remove it. */
+  | ((Change | Edit) & { next: number })
+  /** Only other runs have changed. */
+  | { change: "progress"; runId?: undefined; next: number };
 
 export interface SearchOptions<Name = string> extends RunFilter<Name> {
   /** The highest number of hits, at most 1,000. The default is 20. */
@@ -859,6 +890,8 @@ export declare class Runlog {
   connect(input: { threadId: string }, options?: { signal?: AbortSignal | null }): Promise<Response>;
   /** The run, or null if there is none with this id. */
   run(runId: string, options?: { signal?: AbortSignal }): Promise<RunDetails | null>;
+  /** The messages of a run. With the scope `branch` or `thread`, those of earlier runs come first. */
+  transcript(runId: string, options?: { scope?: "run" | "branch" | "thread"; signal?: AbortSignal }): Promise<{ runId: string; offset: number; messages: Message[] } & Record<string, any>>;
   /** A conversation: its messages, the open run, and the questions that wait for an answer. */
   thread(threadId: string, options?: { signal?: AbortSignal }): Promise<ThreadDetails>;
   /** The branch of the newest run of a conversation: without the answers that the user has replaced. */
@@ -876,11 +909,19 @@ export declare class Runlog {
   runs(options?: RunListOptions<string | Agent>): AsyncGenerator<RunDetails & RunInfo, void, void>;
   /** Yields the questions of all threads whose id begins with `prefix`, the newest first. The default status is `pending`. `threadId` and `agent` need level 10. */
   interrupts(options?: { prefix?: string; threadId?: string; agent?: string | Agent; status?: Interrupt["status"]; signal?: AbortSignal }): AsyncGenerator<ListedInterrupt, void, void>;
+  /** With `edits`, it also yields deletions, purges and patches. They and the prefixes need a cluster with level 12. */
+  changes(options: ChangesOptions & { edits: boolean }): AsyncGenerator<Change | Edit, void, void>;
   /**
    * Yields the changes of all runs from an offset on. It does not end by itself. The default is the oldest change that the
    * cluster keeps, and `tail` is the next one that happens. Rejects with `changes_gone` after about a day.
    */
-  changes(options?: { from?: number | "tail"; signal?: AbortSignal }): AsyncGenerator<Change, void, void>;
+  changes(options?: ChangesOptions & { edits?: false }): AsyncGenerator<Change, void, void>;
+  /**
+   * Keeps your own copy of the runs up to date. It lists the runs, and then follows all their changes. If the cluster lacks the
+   * offset, as after a day or a restore, it lists again. Save `next` in one transaction with your rows. It waits for the cluster
+   * without limit, and needs level 12.
+   */
+  sync(options?: SyncOptions): AsyncGenerator<SyncItem, void, void>;
   /**
    * Creates or replaces a schedule, so a program can call it at each start. At each time, the cluster creates a run with this input
    * and `keepWaiting`, unless the last one is open. It needs a key with `write` on a prefix of the id, and a cluster with level 11.
@@ -892,6 +933,11 @@ export declare class Runlog {
   schedules(options?: { prefix?: string; signal?: AbortSignal }): AsyncGenerator<Schedule, void, void>;
   /** Removes a schedule, if it exists. Its runs stay. */
   unschedule(id: string, options?: { signal?: AbortSignal }): Promise<void>;
+  /**
+   * Merges members into the metadata of a run, also after its end. `null` removes a member. `retainMs` is how long the run is kept
+   * after its end: -1 is for ever, and `null` leaves it to the cluster's retention.
+   */
+  patchRun(runId: string, patch: { metadata?: Record<string, any>; retainMs?: number | null; signal?: AbortSignal }): Promise<RunDetails>;
   /** Merges members into the metadata of a thread, and returns all of it. `null` removes a member. */
   patchThread(threadId: string, patch: { metadata: Record<string, any> | null; signal?: AbortSignal }): Promise<{ threadId: string; metadata: Record<string, any> }>;
   /** Deletes all runs of a thread. Rejects if one of them is open. */

@@ -53,7 +53,10 @@ export const features = [
   ["log.threads", "Client.threads", "client.Client.ListThreads client.ThreadListQuery"],
   ["log.runs", "Client.runs", "client.Client.Runs event.RunQuery"],
   ["log.interrupts", "Client.interrupts", "client.Client.Interrupts event.InterruptQuery"],
-  ["log.changes", "Client.changes", "client.Client.Changes", { from: { python: "after" } }],
+  ["log.changes", "Client.changes", "client.Client.Changes client.ChangesFrom", { from: { python: "after" } }],
+  ["log.sync", "Client.sync", "client.Client.Sync client.SyncQuery", { from: { python: "offset" } }],
+  ["log.transcript", "Client.transcript", "client.Client.Transcript", { scope: { go: "client.Client.Branch" } }],
+  ["log.patchRun", "Client.patch_run", "client.Client.PatchRun", { retainMs: { go: "client.Client.Retain" } }],
   ["log.schedule", "Client.schedule", "client.Client.PutSchedule event.SchedulePlan"],
   ["log.schedules", "Client.schedules", "client.Client.Schedules"],
   ["log.unschedule", "Client.unschedule", "client.Client.DeleteSchedule"],
@@ -106,4 +109,4 @@ export const features = [
 ];
 
 /** The methods that only Python has, and what JavaScript uses for the same work. */
-export const onlyPython = { "Client.append": "log.record", "Client.transcript": "log.history", "Run.race": "Promise.race" };
+export const onlyPython = { "Client.append": "log.record", "Run.race": "Promise.race" };

@@ -111,3 +111,49 @@ it("changes are those of the tenant, and continue at an offset", async () => {
   assert.deepEqual(seen.map(({ runId, change }) => `${runId} ${change}`), ["followed created", "followed acquired", "followed ended"]);
   assert.deepEqual(await untilEnd(seen[0].offset + 1), seen.slice(1));
 });
+
+it("sync lists a user's runs and follows them without a gap, with a filter and with a grant", async () => {
+  const ended = async (/** @type {string} */ threadId) => {
+    const { runId } = await log.ask({}, { threadId });
+    await log.result(runId);
+    return runId;
+  };
+  const old = await ended("user-7/old"), page = client({ access: await log.ticket([{ may: ["read"], prefix: "user-7/" }]) });
+  const readers = [log.sync({ threadPrefix: "user-7/", from: null }), page.sync({ from: "9000000000" })];
+  /** Both readers must yield the same. @param {string} last */
+  const upTo = async (last) => {
+    const [items, others] = await Promise.all(readers.map(async (reader) => {
+      const all = [];
+      do all.push(/** @type {import("../index.js").SyncItem} */ ((await reader.next()).value)); while (all.at(-1)?.change !== last);
+      return all;
+    }));
+    assert.deepEqual(others, items);
+    return items;
+  };
+  assert.deepEqual((await upTo("listed")).map(({ change, runId, next }) => [change, runId, next]), [["reset", undefined, undefined], ["listed", old, undefined]]);
+  const meanwhile = await ended("user-7/new"), [{ next: from }] = await upTo("synced");
+  assert.equal((await upTo("ended")).at(-1)?.runId, meanwhile);
+
+  assert.equal((await log.patchRun(old, { metadata: { score: 1 }, retainMs: -1 })).retainMs, -1);
+  assert.equal((await log.patchRun(old, { retainMs: null })).retainMs, undefined);
+  await assert.rejects(log.patchRun(old, { retainMs: Infinity }), /-1 for ever/);
+  await log.patchThread("user-7/old", { metadata: { title: "Old" } });
+  await log.deleteThread("user-7/old");
+  await ended("user-8/chat");
+  const items = await upTo("progress");
+  assert.deepEqual(items.map(({ change }) => change), ["updated", "updated", "threadUpdated", "deleted", "progress"]);
+  assert.ok(Number(items[4].next) > Number(items[3].next));
+
+  const last = await ended("user-7/last");
+  for (const edits of [false, true]) {
+    const ofOld = [];
+    for await (const { runId, status } of log.changes({ from, threadPrefix: "user-7/", edits })) {
+      if (runId === last) break;
+      if (runId !== meanwhile) ofOld.push(status);
+    }
+    assert.deepEqual(ofOld, Array(edits ? 4 : 0).fill(undefined));
+  }
+  assert.equal((await log.stats({ threadPrefix: "user-7/" })).runs.completed, 2);
+  await assert.rejects(client({ access: await log.ticket([{ may: ["read"], thread: "user-7/new" }]) }).sync().next(), { code: "forbidden" });
+  await assert.rejects(log.sync({ from: "tail" }).next(), /a saved `next`/);
+});

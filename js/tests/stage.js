@@ -119,9 +119,10 @@ export async function startCluster({ secure = false, archive = false, single = f
   const asOperator = (/** @type {string[]} */ ...command) => run(command, { ...process.env, RUNLOG_ACCESS: operator });
   if (secure) run(["secure", "pki", "--out", pki, ...members.flatMap(({ id, http }) => ["--node", `${id}=${http}`])]);
   const bootstrap = members.map(({ id, raft, http }) => `${id}=${raft}@${http}`).join(",");
-  const nodes = members.map(({ id, http, raft }) => new Node(binary, join(dir, `${id}.log`),
+  const startNodes = () => members.map(({ id, http, raft }) => new Node(binary, join(dir, `${id}.log`),
     ["serve", "--id", id, "--data", join(dir, id), "--http", http, "--raft", raft, "--bootstrap", bootstrap, ...(secure ? ["--secure", join(pki, id)] : []),
       ...(archive ? ["--archive", join(dir, "archive")] : []), ...flags]));
+  let nodes = startNodes();
   const cluster = {
     urls,
     binary,
@@ -149,6 +150,15 @@ export async function startCluster({ secure = false, archive = false, single = f
         if (leader) return Number(leader.slice(1));
       }
     }),
+    /** Replaces the data of all nodes, and starts them again. @param {string} backup a file in `dir` */
+    async restore(backup) {
+      await Promise.all(nodes.map((node) => node.stop()));
+      for (const { id } of members) {
+        rmSync(join(dir, id), { recursive: true });
+        run(["restore", join(dir, backup), "--id", id, "--data", join(dir, id), "--bootstrap", bootstrap]);
+      }
+      nodes = startNodes();
+    },
     async stop() {
       await Promise.all(nodes.map((node) => node.stop()));
       rmSync(dir, { recursive: true, force: true });

@@ -9,6 +9,9 @@ import { marked, outputMetadata } from "./marks.js";
  */
 export const fromUIMessage = (message) => (message.role === "assistant" ? fromAnswer(message) : [fromQuestion(message)]);
 
+/** @param {readonly any[]} messages */
+export const fromUIMessages = (messages) => messages.flatMap((message) => fromUIMessage(message));
+
 /** @param {any} message of a user, or a system message */
 export function fromQuestion({ id, role, parts, metadata }) {
   const content = parts.flatMap((/** @type {any} */ part) => {

@@ -1,10 +1,11 @@
 import { checkFixed } from "../cluster/access.js";
+import { changes, sync } from "../cluster/changes.js";
 import { copiesOf } from "../cluster/copies.js";
 import { filterQuery } from "../cluster/filter.js";
 import { checkEvents } from "../cluster/foreign.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { Level, endingsLevel, jobsLevel, retriesLevel } from "../cluster/level.js";
-import { changes, list } from "../cluster/lists.js";
+import { list } from "../cluster/lists.js";
 import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
 import { Tenant } from "../cluster/tenant.js";
@@ -148,6 +149,14 @@ export class PageClient {
     return this._tenant.received(await readRun(this._nodes, this._tenant.inCluster(runId), { signal }).catch(fallback(null, "run_not_found")));
   }
 
+  /** @type {Client["transcript"]} */
+  async transcript(runId, options) {
+    const { scope, signal } = checkOptions("transcript", options);
+    checkName("the run of transcript", runId ?? null);
+    const query = new URLSearchParams({ scope: scope ?? "run", consistency: "linearizable" });
+    return this._tenant.received(await this._nodes.json(runPath(this._tenant.inCluster(runId), `/transcript?${query}`), { signal }));
+  }
+
   /** @type {Client["thread"]} */
   async thread(threadId, options) {
     const { signal } = checkOptions("thread", options);
@@ -193,9 +202,24 @@ export class PageClient {
     yield* list(this.#client, "interrupts", options);
   }
 
-  /** @type {Client["changes"]} */
+  /** @param {import("../../index.js").ChangesOptions & { edits?: boolean }} [options] */
   async *changes(options) {
     yield* changes(this.#client, checkOptions("changes", options));
+  }
+
+  /** @type {Client["sync"]} */
+  async *sync(options) {
+    yield* sync(this.#client, checkOptions("sync", options));
+  }
+
+  /** @type {Client["patchRun"]} */
+  async patchRun(runId, patch) {
+    const { metadata, retainMs, signal } = checkOptions("patchRun", patch);
+    checkName("the run of patchRun", runId ?? null);
+    // JSON would turn such a number into null, and the cluster's retention would apply.
+    if (typeof retainMs === "number" && !Number.isFinite(retainMs)) throw wrong("retainMs", "a finite number, or -1 for ever", retainMs);
+    const json = { metadata: metadata ?? undefined, retainMs };
+    return this._tenant.received(await this._nodes.json(runPath(this._tenant.inCluster(runId)), { method: "PATCH", json, signal }));
   }
 
   /** @type {Client["patchThread"]} */

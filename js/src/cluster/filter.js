@@ -1,5 +1,5 @@
 import { timeOfDate, wrong } from "../options/checks.js";
-import { retriesLevel } from "./level.js";
+import { changesLevel, retriesLevel } from "./level.js";
 /** @import { Client, Named, RunFilter } from "../types.js" */
 
 /**
@@ -11,14 +11,16 @@ import { retriesLevel } from "./level.js";
  * @param {string[]} [newer] the parameters beside `metadata` that an older node would ignore
  */
 export async function filterQuery({ _tenant: tenant, _level: level }, filter, more = {}, newer = ["agent"]) {
-  const { prefix, threadId, status, tool, since, until, agent, metadata, signal } = filter;
+  const { prefix, threadPrefix, threadId, status, tool, since, until, agent, metadata, signal } = filter;
   const parameters = {
-    ...more, prefix: tenant.inCluster(prefix ?? "") || undefined, threadId: tenant.inCluster(threadId), status, tool, since, until, agent, ...labelsOf(metadata ?? {}),
+    ...more, prefix: tenant.inCluster(prefix ?? (threadPrefix ? undefined : "")) || undefined, threadPrefix: tenant.inCluster(threadPrefix || undefined),
+    threadId: tenant.inCluster(threadId), status, tool, since, until, agent, ...labelsOf(metadata ?? {}),
   };
   const query = new URLSearchParams({ consistency: "linearizable" });
   for (const [name, value] of Object.entries(parameters)) {
     if (value !== undefined && value !== null) query.set(name, String(value instanceof Date ? timeOfDate(value) : value));
   }
+  if (threadPrefix) await level.need(changesLevel, "the filter threadPrefix", signal);
   const needs = [...query.keys()].find((name) => name.startsWith("metadata.") || newer.includes(name));
   if (needs) await level.need(retriesLevel, `the filter ${needs}`, signal);
   return query;

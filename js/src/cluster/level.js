@@ -9,6 +9,8 @@ export const retriesLevel = 9;
 export const endingsLevel = 10;
 /** The level of a cluster that has `keepWaiting`, priorities, the settings of agents, and schedules. */
 export const jobsLevel = 11;
+/** The level of a cluster whose changes include deletions and patches, and that has the filter `threadPrefix`. */
+export const changesLevel = 12;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */
 const graceMs = 3000;
 

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
 from ._cluster._appends import Appends
-from ._cluster._lists import Filter, read_list
+from ._cluster._lists import Filter, query_of, read_rows
 from ._errors import RunlogError, describe
 from ._events import Json
 from ._holding._leases import Hold, Leases
@@ -61,9 +61,9 @@ async def check(host: Host, agent: Agent, name: str | None, prefix: str, limit: 
 
 
 async def _open_runs(host: Host, name: str | None, prefix: str) -> AsyncIterator[Json]:
-    """A list can only select by the id of the run, and `serve` selects by that of the thread."""
-    query = {"status": "running", "order": "asc"}
-    async for run in read_list(host.nodes, host.levels, "runs", Filter(agent=name), query):
+    """The list of an older node can only select by the id of the run, and `serve` selects by that of the thread."""
+    query = {"status": "running", "order": "asc"} | await query_of(Filter(agent=name), host.levels)
+    async for run in read_rows(host.nodes, "runs", query):
         if (run.get("agent") or None) == name and any(run[id].startswith(prefix) for id in ("runId", "threadId")):
             yield run
 

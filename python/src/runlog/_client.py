@@ -7,20 +7,23 @@ import inspect
 import math
 import os
 import re
+import math
 import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from datetime import datetime, timedelta
+from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
 
 from ._answers import FixedValues, Grant, History, RunInfo, ThreadInfo
 from ._asking import Limit, OnBusy, Priority, checked_limit, checked_priority, start_time
 from ._check import Checked, check
 from ._cluster._access import read_access
+from ._cluster._changes import EDITS, follow_changes, sync_runs
 from ._cluster._following import follow_thread
 from ._cluster._history import read_history
-from ._cluster._levels import DAILY_WORK, ENDINGS, JOBS, Levels
-from ._cluster._lists import Filter, Metadata, follow_changes, period_of, query_of, read_list
+from ._cluster._levels import CHANGES, DAILY_WORK, ENDINGS, JOBS, Levels
+from ._cluster._lists import Filter, Metadata, period_of, query_of, read_rows
 from ._cluster._nodes import Nodes, logger, milliseconds, run_path, schedule_path, thread_path
 from ._cluster._reading import find_run, read_events, read_result
 from ._cluster._tenant import Tenant
@@ -562,6 +565,7 @@ class Client:
         self,
         *,
         prefix: str | None = None,
+        thread_prefix: str | None = None,
         thread_id: str | None = None,
         status: str | None = None,
         metadata: Metadata | None = None,
@@ -571,8 +575,9 @@ class Client:
         summary: bool = False,
     ) -> AsyncIterator[RunInfo | Any]:
         """Yields runs, the newest first. The arguments select runs as in `stats`. `summary` adds what each is about."""
-        query = self._tenant.selection(prefix, thread_id) | {"status": status, "summary": summary or None}
-        return self._list("runs", Filter(metadata, since, until, name_of_agent(agent)), query)
+        query = self._tenant.selection(prefix, thread_id, thread_prefix)
+        query |= {"status": status, "summary": summary or None}
+        return self._list("runs", Filter(metadata, since, until, name_of_agent(agent), thread_prefix), query)
 
     async def interrupts(
         self,
@@ -593,11 +598,58 @@ class Client:
         async for interrupt in self._list("interrupts", Filter(), query):
             yield interrupt
 
-    async def changes(self, *, after: int | None = None) -> AsyncIterator[dict[str, Any]]:
-        """Yields the changes of all runs, for ever: the new ones, or those behind the `offset` that `after` names."""
-        async for change in follow_changes(self._nodes, after):
-            if change["threadId"].startswith(self._tenant.prefix):
+    async def changes(
+        self,
+        *,
+        after: int | None = None,
+        prefix: str | None = None,
+        thread_prefix: str | None = None,
+        edits: bool = False,
+    ) -> AsyncIterator[dict[str, Any]]:
+        """Yields the changes of runs, for ever: the new ones, or those behind the `offset` that `after` names.
+
+        `edits` adds `deleted`, `purged`, `updated` and `threadUpdated`, which have no `status`.
+        """
+        selection = self._tenant.selection(prefix, None, thread_prefix) if prefix or thread_prefix else {}
+        if selection or edits:
+            await self._levels.require(CHANGES, "the prefixes and edits of changes")
+        async for change in follow_changes(self._nodes, selection, after):
+            if change["threadId"].startswith(self._tenant.prefix) and (edits or change["change"] not in EDITS):
                 yield self._received(change)
+
+    async def sync(
+        self, *, offset: int | None = None, prefix: str | None = None, thread_prefix: str | None = None
+    ) -> AsyncIterator[dict[str, Any]]:
+        """Keeps your own copy of the runs up to date, for ever. The `change` of each item says what to do.
+
+        - `reset`: a list begins, because the cluster lacks the offset or you have none. Mark all rows.
+        - `listed`: the item is a run. Store it without the mark.
+        - `synced`: the list is complete. Remove the marked rows.
+        - `progress`: only other runs have changed.
+        - Any other: read the run again, or remove it.
+
+        If an item has `next`, save it in one transaction with your rows, and pass it as `offset` after a restart.
+        """
+        await self._levels.require(CHANGES, "deletions and patches in the changes", math.inf)
+        selection = self._tenant.selection(prefix, None, thread_prefix)
+        async for item in sync_runs(self._nodes, selection, None if offset is None else int(offset)):
+            yield self._received(item)
+
+    async def patch_run(
+        self,
+        run_id: str,
+        *,
+        metadata: dict[str, Any] | None = None,
+        retain: float | timedelta | EllipsisType | None = ...,
+    ) -> RunInfo:
+        """Merges members into the metadata of a run, also after its end, and returns the run. None removes one.
+
+        `retain` is how long the run is kept after its end. `math.inf` is for ever, and None leaves it to the cluster.
+        """
+        members: dict[str, Any] = {} if metadata is None else {"metadata": metadata}
+        members |= {} if retain is ... else {"retainMs": _retain_ms(retain)}
+        path = run_path(self._tenant.in_cluster(run_id))
+        return cast(RunInfo, self._received(await self._nodes.send("PATCH", path, to_bytes(members))))
 
     async def patch_thread(self, thread_id: str, *, metadata: dict[str, Any]) -> dict[str, Any]:
         """Merges members into the metadata of a thread, and returns `threadId` and `metadata`. None removes one."""
@@ -613,6 +665,7 @@ class Client:
         words: str,
         *,
         prefix: str | None = None,
+        thread_prefix: str | None = None,
         thread_id: str | None = None,
         status: str | None = None,
         tool: str | None = None,
@@ -628,14 +681,16 @@ class Client:
         Words in double quotes must stand together. The other arguments select runs, as in `stats`. A page can have a
         `cursor` although it has no hits. Repeat the call with that cursor until there is none.
         """
-        runs = self._tenant.selection(prefix, thread_id) | {"status": status, "tool": tool} | period_of(since, until)
-        runs |= await query_of(Filter(metadata, agent=name_of_agent(agent)), self._levels)
+        runs = self._tenant.selection(prefix, thread_id, thread_prefix)
+        runs |= {"status": status, "tool": tool} | period_of(since, until)
+        runs |= await query_of(Filter(metadata, agent=name_of_agent(agent), thread_prefix=thread_prefix), self._levels)
         return self._received(await self._nodes.read("/v1/search", runs, q=words, limit=limit, cursor=cursor))
 
     async def stats(
         self,
         *,
         prefix: str | None = None,
+        thread_prefix: str | None = None,
         thread_id: str | None = None,
         status: str | None = None,
         tool: str | None = None,
@@ -646,11 +701,12 @@ class Client:
     ) -> dict[str, Any]:
         """Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours.
 
-        `prefix` is the beginning of the run id. `tool` selects the runs that called it. `since` and `until` apply to
-        the start of a run. All of `metadata` must match.
+        `prefix` is the beginning of the run id, and `thread_prefix` that of its thread. `tool` selects the runs that
+        called it. `since` and `until` apply to the start of a run. All of `metadata` must match.
         """
-        runs = self._tenant.selection(prefix, thread_id) | {"status": status, "tool": tool} | period_of(since, until)
-        runs |= await query_of(Filter(metadata, agent=name_of_agent(agent)), self._levels)
+        runs = self._tenant.selection(prefix, thread_id, thread_prefix)
+        runs |= {"status": status, "tool": tool} | period_of(since, until)
+        runs |= await query_of(Filter(metadata, agent=name_of_agent(agent), thread_prefix=thread_prefix), self._levels)
         return await self._nodes.read("/v1/stats", runs)
 
     async def cancel(self, run_id: str, *, reason: str | None = None, within: float | timedelta | None = None) -> None:
@@ -693,7 +749,7 @@ class Client:
         return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{thread_id or ''} {key}") if key else uuid.uuid4())
 
     async def _list(self, name: str, filter: Filter, query: dict[str, Any]) -> AsyncIterator[Any]:
-        async for row in read_list(self._nodes, self._levels, name, filter, query):
+        async for row in read_rows(self._nodes, name, query | await query_of(filter, self._levels)):
             yield self._received(row)
 
     async def _events(self, events: Any) -> AsyncIterator[tuple[Any, dict[str, Any]]]:
@@ -795,3 +851,9 @@ def _function_and_name(fn: Agent | None, agent: AnyAgent | Agent | None) -> tupl
     if not callable(fn):
         raise TypeError(f"the agent must be an async function that takes the run, not {type(fn).__name__}")
     return declared(fn, agent if isinstance(agent, TypedAgent) else None), name_of_agent(agent)
+
+
+def _retain_ms(retain: float | timedelta | None) -> int | None:
+    if retain is None:
+        return None
+    return -1 if retain == math.inf else milliseconds(seconds_of(retain, "retain"))

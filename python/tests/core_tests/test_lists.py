@@ -1,6 +1,7 @@
 """Lists, the metadata of threads, changes, and who may answer a question."""
 
 import asyncio
+import math
 from collections.abc import AsyncIterator
 from datetime import datetime, timedelta, timezone
 from typing import Any
@@ -50,6 +51,42 @@ async def test_changes_continue_after_an_offset(stage: Stage) -> None:
 
     assert (created := await first(start))["change"] == "created"
     assert (await first(created["offset"]))["offset"] > created["offset"]
+
+
+async def test_sync_lists_and_follows_without_a_gap(stage: Stage) -> None:
+    log, user = stage.log, f"{stage.thread_id}/"
+
+    async def ended(thread_id: str) -> str:
+        await log.cancel(run_id := await log.ask(question("Hi"), thread_id=thread_id))
+        return run_id
+
+    async def up_to(items: AsyncIterator[dict[str, Any]], last: str) -> list[dict[str, Any]]:
+        seen = [await anext(items)]
+        while seen[-1]["change"] != last:
+            seen.append(await anext(items))
+        return seen
+
+    old = await ended(f"{user}old")
+    items = log.sync(offset=2**40, thread_prefix=user)
+    reset, listed = await up_to(items, "listed")
+    assert (reset, listed["runId"], listed.get("next")) == ({"change": "reset"}, old, None)
+    meanwhile = await ended(f"{user}new")
+    synced, *_, end = await up_to(items, "ended")
+    assert (synced["change"], end["runId"]) == ("synced", meanwhile)
+
+    await log.patch_run(old, retain=math.inf)
+    assert (await log.patch_run(old, metadata={"score": 1}))["retainMs"] == -1
+    assert "retainMs" not in await log.patch_run(old, retain=None)
+    await log.delete_thread(f"{user}old")
+    await ended(f"other-{user}")
+    rest = await up_to(log.sync(offset=end["next"], thread_prefix=user), "progress")
+    assert [item["change"] for item in rest] == ["updated", "updated", "updated", "deleted", "progress"]
+
+    last = await ended(f"{user}last")
+    assert (await anext(log.changes(after=end["offset"], thread_prefix=user)))["runId"] == last
+    assert (await anext(log.changes(after=end["offset"], thread_prefix=user, edits=True)))["runId"] == old
+    assert await members(log.runs(thread_prefix=user), "runId") == [last, meanwhile]
+    assert (await log.stats(thread_prefix=user))["runs"]["cancelled"] == 2
 
 
 async def test_only_a_credential_with_write_answers_a_restricted_question(secure_stage: Stage) -> None:

@@ -14,6 +14,8 @@ ENDINGS = 10
 """The level with the timeouts of runs, deferred children and forced retries."""
 JOBS = 11
 """The level with `keep_waiting`, priorities, the settings of agents, and schedules."""
+CHANGES = 12
+"""The level whose changes include deletions and patches, and that has the filter `thread_prefix`."""
 
 _UPGRADE_TIME = 3.0  # a new cluster needs a moment to learn the versions of its nodes
 
@@ -25,20 +27,20 @@ class Levels:
         self._nodes = nodes
         self._known = 0
 
-    async def require(self, level: int, what: str) -> None:
+    async def require(self, level: int, what: str, patience: float = 30.0) -> None:
         """Raises RunlogError with the code `upgrade_pending` unless the cluster has a level."""
         deadline = time.monotonic() + _UPGRADE_TIME
-        while not await self.has(level):
+        while not await self.has(level, patience):
             if time.monotonic() >= deadline:
                 raise RunlogError("upgrade_pending", f"a node has an older version that would ignore {what}")
             self._nodes.leave(self._nodes.current)
             await asyncio.sleep(0.2)
 
-    async def has(self, level: int) -> bool:
+    async def has(self, level: int, patience: float = 30.0) -> bool:
         """Returns whether the cluster has a level now."""
         if self._known < level:
             try:
-                access = await self._nodes.read("/v1/access")
+                access = await self._nodes.read("/v1/access", patience=patience)
                 self._known = max(self._known, int(access.get("level") or 0))
             except RunlogError as error:
                 if error.code != "not_found":  # that is a node from before access control

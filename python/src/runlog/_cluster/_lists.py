@@ -1,13 +1,12 @@
-"""The lists of runs, threads and questions, their filters, and the changes of all runs."""
+"""The lists of runs, threads and questions, and their filters."""
 
-import math
 from collections.abc import AsyncIterator, Mapping
 from datetime import datetime
 from typing import NamedTuple
 
 from .._events import Json, as_text
-from ._levels import DAILY_WORK, Levels
-from ._nodes import POLL_TIME, Nodes
+from ._levels import CHANGES, DAILY_WORK, Levels
+from ._nodes import Nodes
 
 Metadata = Mapping[str, str | int | float | bool]
 
@@ -21,6 +20,7 @@ class Filter(NamedTuple):
     since: datetime | None = None
     until: datetime | None = None
     agent: str | None = None
+    thread_prefix: str | None = None
 
 
 async def query_of(filter: Filter, levels: Levels) -> Json:
@@ -32,6 +32,8 @@ async def query_of(filter: Filter, levels: Levels) -> Json:
         query[f"metadata.{name}"] = as_text(value)
     if query:
         await levels.require(DAILY_WORK, f"the filter {', '.join(query)}")
+    if filter.thread_prefix:
+        await levels.require(CHANGES, "the filter thread_prefix")
     return query
 
 
@@ -48,24 +50,12 @@ def time_of_date(time: datetime) -> int:
     return round(time.timestamp() * 1000) if time.year > _LONG_AGO else 0
 
 
-async def read_list(nodes: Nodes, levels: Levels, name: str, filter: Filter, query: Json) -> AsyncIterator[Json]:
+async def read_rows(nodes: Nodes, name: str, query: Json, patience: float = 30.0) -> AsyncIterator[Json]:
     """Yields the rows of all pages of /v1/`name`."""
-    query, cursor = query | await query_of(filter, levels), None
+    cursor = None
     while True:
-        page = await nodes.read(f"/v1/{name}", query, cursor=cursor)
+        page = await nodes.read(f"/v1/{name}", query, cursor=cursor, patience=patience)
         for row in page[name]:
             yield row
         if not (cursor := page.get("nextCursor")):
             return
-
-
-async def follow_changes(nodes: Nodes, after: int | None) -> AsyncIterator[Json]:
-    """Yields the changes behind an offset, or from now on, for ever."""
-    offset = (await nodes.read("/v1/changes", from_="tail"))["tail"] if after is None else after + 1
-    while True:
-        page = await nodes.read("/v1/changes", from_=offset, patience=math.inf, wait=POLL_TIME)
-        for change in page["changes"]:
-            offset = change["offset"] + 1
-            yield change
-        if not page["changes"]:  # the node has left out the changes that the credential may not see
-            offset = max(offset, page["tail"])

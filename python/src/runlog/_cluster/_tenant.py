@@ -32,9 +32,13 @@ class Tenant:
         plain = id.removeprefix(self.prefix)
         return cast(T, plain if plain and not plain.startswith(self.prefix) else id)
 
-    def selection(self, prefix: str | None, thread_id: str | None = None) -> Json:
+    def selection(self, prefix: str | None, thread_id: str | None = None, thread_prefix: str | None = None) -> Json:
         """Returns the parameters of a list. It has only this tenant, also on a node that serves everybody."""
-        return {"prefix": self.in_cluster(prefix or "") or None, "threadId": self.in_cluster(thread_id)}
+        return {
+            "prefix": self.in_cluster(prefix if thread_prefix else prefix or "") or None,
+            "threadId": self.in_cluster(thread_id),
+            "threadPrefix": self.in_cluster(thread_prefix or None),
+        }
 
     def sent(self, members: Json) -> Json:
         """Returns the members of a request with the ids of the cluster."""
