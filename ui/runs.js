@@ -4,7 +4,7 @@ import { repeat } from "./vendor/lit-html/directives/repeat.js";
 import { Bulk } from "./bulk.js";
 import { Causes } from "./causes.js";
 import { copyCurl, curl } from "./copy.js";
-import { Filters } from "./find/filters.js";
+import { Filters, ofThread } from "./find/filters.js";
 import { followChanges, soon } from "./node/changes.js";
 import { get, withCursor } from "./node/request.js";
 import { relatives } from "./run/family.js";
@@ -16,7 +16,7 @@ import { agentLink, status, waitDetail, waits } from "./waiting.js";
 /** @import { Frame, Run } from "./types.d.ts" */
 
 const route = {
-  labels: { threadId: "thread", holder: "holder", lease: "lease", agent: "agent", callerRunId: "children of" },
+  labels: { ...ofThread, holder: "holder", lease: "lease", agent: "agent", callerRunId: "children of" },
   controlled: ["status", "prefix", "wait"],
   usual: "all",
 };
@@ -87,7 +87,8 @@ export async function open(frame) {
     ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older runs</button>` : nothing}`, () => bulk.drawn());
 
   const reload = soon(load, frame.fail);
-  await followChanges(frame, ({ runId }) => {
+  await followChanges(frame, ({ change, runId }) => {
+    if (change === "deleted" || change === "purged") runs = runs?.filter((r) => r.runId !== runId); // a reload keeps older pages
     changed.add(runId);
     setTimeout(() => { changed.delete(runId); frame.draw(); }, 2000);
     reload();

@@ -266,7 +266,7 @@ export interface Change {
   change: string;
   runId: string;
   threadId: string;
-  status: Status;
+  status?: Status;
   epoch: number;
   holder?: string;
   tail: number;

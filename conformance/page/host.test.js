@@ -286,6 +286,13 @@ test("metadata, agent and time filter all four views, and a thread gets a title"
   await listed(page, "data-run-id", free);
   await page.getByRole("button", { name: "Remove the filter: plan" }).click();
   await listed(page, "data-run-id", free, pro);
+  for (const path of ["runs", "search?q=haystack"]) {
+    await page.goto(`${url}/ui/${path}`);
+    await page.getByRole("button", { name: "More filters" }).click();
+    await page.getByLabel("Thread id begins with").fill("meta:p");
+    await page.getByRole("button", { name: "Apply" }).click();
+    await listed(page, "data-run-id", pro);
+  }
   await page.goto(`${url}/ui/stats?metadata.seats=5`);
   assert.equal(await page.locator('[data-figure="Runs"] dd').innerText(), "1");
   for (const [path, text] of [["runs?until=1000", "No run matches."], ["threads?agent=other", "No thread matches."], ["threads?until=1000", "No thread matches."]]) {

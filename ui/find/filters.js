@@ -1,7 +1,7 @@
 // The filters that the lists, a search and the statistics share. The page's query has those of the API, and "last" for a
 // period that ends now.
 import { html, nothing } from "../vendor/lit-html/lit-html.js";
-import { isUpgraded, needsUpgrade } from "../node/caller.js";
+import { changesLevel, hasThreadPrefix, isUpgraded, needsUpgrade } from "../node/caller.js";
 import { dateAndTime } from "../text/words.js";
 
 const hour = 3_600_000;
@@ -27,8 +27,11 @@ const shared = { agent: "agent", since: "since", until: "until" };
  * @property {string} usual the period of the API if a request names none
  */
 
+/** The filters by the thread of a run. */
+export const ofThread = { threadId: "thread", threadPrefix: "threads that begin with" };
+
 /** The filters of a search and of the statistics. */
-export const ofEvents = { prefix: "ids that begin with", threadId: "thread", status: "status", tool: "runs that called", since: "since", until: "until" };
+export const ofEvents = { prefix: "ids that begin with", ...ofThread, status: "status", tool: "runs that called", since: "since", until: "until" };
 
 export class Filters {
   #adding = false;
@@ -55,7 +58,10 @@ export class Filters {
   }
 
   /** An older node would ignore the other filters, and answer with too much. @param {string} name */
-  #works(name) { return isUpgraded() || Object.hasOwn(this.labels, name) || this.controlled.includes(name); }
+  #works(name) {
+    if (name === "threadPrefix") return hasThreadPrefix();
+    return isUpgraded() || Object.hasOwn(this.labels, name) || this.controlled.includes(name);
+  }
 
   /** The filters that the query names. Metadata can be an empty text. */
   #named() { return [...this.query].filter(([name, value]) => name.startsWith(metadata) || value && (this.#label(name) || this.controlled.includes(name))); }
@@ -103,7 +109,7 @@ export class Filters {
     const named = this.#named().filter(([name]) => !this.controlled.includes(name)), working = named.filter(([name]) => this.#works(name));
     const ignored = [...named.map(([name]) => name).filter((name) => !this.#works(name)), ...this.last && this.last !== this.usual && !this.#works("since") ? ["last"] : []];
     return html`${this.#adding ? this.#form() : nothing}
-      ${ignored.map((name) => html`<p class="note" role="alert">${needsUpgrade(`The filter ${name} is not applied. It`)}</p>`)}
+      ${ignored.map((name) => html`<p class="note" role="alert">${needsUpgrade(`The filter ${name} is not applied. It`, name === "threadPrefix" ? changesLevel : undefined)}</p>`)}
       ${working.length === 0 ? nothing : html`<p class="filter">Only ${working.map(([name, value]) => html`<span class="chip">${this.#label(name)}
         <b>${name === "since" || name === "until" ? dateAndTime(Number(value)) : value}</b>
         <button class="quiet" aria-label="Remove the filter: ${this.#label(name)}" @click=${() => this.set({ [name]: "" })}>×</button></span>`)}</p>`}`;
@@ -113,13 +119,14 @@ export class Filters {
     /** @param {SubmitEvent} e */
     const submit = (e) => {
       e.preventDefault();
-      const form = new FormData(/** @type {HTMLFormElement} */ (e.target)), text = (/** @type {string} */ name) => String(form.get(name));
+      const form = new FormData(/** @type {HTMLFormElement} */ (e.target)), text = (/** @type {string} */ name) => String(form.get(name) ?? "");
       const time = (/** @type {string} */ name) => text(name) && String(Math.max(0, new Date(text(name)).getTime()));
       if (text("name")) this.query.set(metadata + text("name"), text("value"));
       this.#adding = false;
-      this.set(Object.fromEntries([["agent", text("agent")], ["since", time("since")], ["until", time("until")]].filter(([, value]) => value)));
+      this.set(Object.fromEntries([["threadPrefix", text("threadPrefix")], ["agent", text("agent")], ["since", time("since")], ["until", time("until")]].filter(([, value]) => value)));
     };
     return html`<form class="more-filters" aria-label="More filters" @submit=${submit}>
+      ${this.labels.threadPrefix && hasThreadPrefix() ? html`<label>Thread id begins with <input name="threadPrefix" spellcheck="false"></label>` : nothing}
       <label>Agent <input name="agent" spellcheck="false"></label>
       <label>Metadata name <input name="name" spellcheck="false"></label>
       <label>Metadata value <input name="value" spellcheck="false"></label>

@@ -9,6 +9,9 @@ const upgradedLevel = 9;
 /** The first level with the settings of agents, and with schedules. */
 export const jobsLevel = 11;
 
+/** The level of a cluster that has the filter threadPrefix. */
+export const changesLevel = 12;
+
 /** @type {Caller} */
 let caller = { open: true };
 
@@ -30,6 +33,9 @@ export const isUpgraded = () => (caller.level ?? 0) >= upgradedLevel;
 
 /** Reports whether all nodes have the settings of agents, and schedules. */
 export const hasJobs = () => (caller.level ?? 0) >= jobsLevel;
+
+/** Reports whether all nodes can select runs by the beginning of their thread's id. */
+export const hasThreadPrefix = () => (caller.level ?? 0) >= changesLevel;
 
 /** Says that a part of the page needs newer nodes. @param {string} what */
 export const needsUpgrade = (what, level = upgradedLevel) => `${what} needs a cluster of level ${level}. Upgrade all nodes.`;

@@ -59,7 +59,7 @@ export async function open(frame) {
     ${next ? html`<p class="note sent" role="status" data-tone="good">Your answer was sent. <a href="/ui/runs/${encodeURIComponent(next)}">See the run that has it</a>.</p>` : nothing}</section>`);
 
   const reload = soon(load, frame.fail);
-  await followChanges(frame, ({ change }) => /^(created|waiting|ended)$/.test(change) && reload());
+  await followChanges(frame, ({ change }) => /^(created|waiting|ended|deleted|purged)$/.test(change) && reload());
   await load();
   setInterval(() => {
     if (document.hidden) return;
