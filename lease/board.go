@@ -39,11 +39,12 @@ func (o *offer) claimable() bool {
 	return o.item.state != event.LeaseStateHeld && !o.item.cancel && !o.dispatch.Deferred() && !o.givenUp
 }
 
-// board knows which runs are ready, and which hosts have runs. All of it follows from the views of runs, and from the settings of
-// agents.
+// board knows which runs are ready, and which hosts have runs. It follows from the views of runs, the settings of
+// agents, and the claims.
 type board struct {
 	agents
 	ready    map[event.AgentName]*tenants
+	turns    turns
 	limits   map[event.LimitKey]*limit
 	holders  holders
 	suspects suspectsBelow
@@ -58,6 +59,7 @@ func newBoard(e *excuses) *board {
 		agents: agents{pauseOfAll: excuse{until: never}, pauseOfUnoffered: excuse{until: never}, heldBack: make(map[event.AgentName]*excuse)},
 		ready:  make(map[event.AgentName]*tenants), limits: make(map[event.LimitKey]*limit), holders: make(holders), suspects: make(suspectsBelow),
 		byKey: make(map[event.IdempotencyKey][]*offer), excuses: e, stirred: make(map[event.AgentName]struct{}),
+		turns: turns{agents: make(map[event.AgentName]*agentTurns)},
 	}
 }
 
@@ -70,7 +72,7 @@ func (b *board) add(o *offer) {
 		b.byKey[o.lease.key] = append(b.byKey[o.lease.key], o)
 	}
 	if o.item.state == event.LeaseStateHeld {
-		b.holders.add(o.lease.holder, o, o.watched())
+		b.holders.add(o.host(), o, o.watched())
 		b.recount(o, places.OnHost)
 	}
 	if o.claimable() {
@@ -82,7 +84,7 @@ func (b *board) add(o *offer) {
 func (b *board) remove(o *offer) {
 	b.unfile(o, places.Absent)
 	if o.item.state == event.LeaseStateHeld {
-		b.leaveHolder(o.lease.holder, o)
+		b.leaveHolder(o.host(), o)
 	}
 	if o.hasPlace() {
 		b.place(o, -1)
@@ -98,7 +100,7 @@ func (b *board) remove(o *offer) {
 }
 
 // leaveHolder takes a run from a holder. Without a suspect, the holder may get others, of any agent.
-func (b *board) leaveHolder(holder event.HolderID, o *offer) {
+func (b *board) leaveHolder(holder hostID, o *offer) {
 	if b.holders.remove(holder, o) {
 		b.stirAll()
 	}
@@ -113,13 +115,11 @@ func (b *board) stirAll() {
 // file puts a ready run into its tree.
 func (b *board) file(o *offer) {
 	o.filed = true
+	b.turns.of(o.agent()).count(event.Tenant(o.name), +1)
 	b.suspects.add(o)
 	b.recount(o, places.Ready)
 	if o.needsPlace() {
-		l := b.cohortOf(o)
-		b.unlistCohort(l)
-		l.runs = l.runs.with(&o.node)
-		b.review(o.limitKey())
+		b.joinCohort(o)
 	} else if t := b.list(o.agent(), &o.node); o.hasPlace() {
 		if t.keepers == nil {
 			t.keepers = make(map[*offer]struct{})
@@ -135,12 +135,10 @@ func (b *board) unfile(o *offer, state places.State) {
 		return
 	}
 	o.filed = false
+	b.turns.of(o.agent()).count(event.Tenant(o.name), -1)
 	b.suspects.remove(o)
 	if o.needsPlace() {
-		l := b.cohortOf(o)
-		b.unlistCohort(l)
-		l.runs = l.runs.without(&o.node)
-		b.review(o.limitKey())
+		b.leaveCohort(o)
 	} else {
 		delete(b.unlist(o.agent(), &o.node).keepers, o)
 	}

@@ -15,6 +15,7 @@ const promiseTime = 2 * time.Second
 // Waiter is a claim that the leader knows.
 type Waiter struct {
 	claim   event.Claim
+	host    hostID
 	present []*presence   // nil after [Claims.Leave]
 	inLine  *list.Element // nil: it waits no longer
 	done    chan struct{}
@@ -53,7 +54,12 @@ func newClaims(b *board, e *excuses) *Claims {
 // Enter begins a claim. The caller must call Leave. A repetition gets the runs of the earlier attempt, and ends that attempt
 // if it still waits.
 func (cs *Claims) Enter(c event.Claim) *Waiter {
-	w := &Waiter{claim: c, present: cs.excuses.arrive(&c), done: make(chan struct{})}
+	w := &Waiter{claim: c, host: hostOf(&c), done: make(chan struct{})}
+	if cs.excuses.holders[host{c.Agent, w.host}] == nil {
+		cs.board.recognize(w)
+		cs.deal()
+	}
+	w.present = cs.excuses.arrive(&c)
 	again := slices.Clone(cs.board.byKey[c.Key])
 	if earlier := cs.open[c.Key]; earlier != nil {
 		cs.stopWaiting(earlier)
@@ -204,7 +210,7 @@ type hand struct {
 func (cs *Claims) handOf(w *Waiter, back bool) hand {
 	c := &w.claim
 	return hand{w, cs.board.search(c.Agent, c.Reach, func(o *offer) bool {
-		return (back || o.lease == nil || o.lease.holder != c.Holder) && cs.board.holders.admits(c.Holder, o.suspicion()) &&
+		return (back || o.lease == nil || o.lease.holder != c.Holder) && cs.board.holders.admits(w.host, o.suspicion()) &&
 			!o.refusers().Has(c.Instance)
 	})}
 }
@@ -245,8 +251,9 @@ func (cs *Claims) draw(h hand) bool {
 		h.kept = make(map[*offer]struct{})
 	}
 	o.promised, h.kept[o], h.picks = h.Waiter, struct{}{}, append(h.picks, o.pick())
-	cs.board.holders.add(h.claim.Holder, o, o.suspicion())
+	cs.board.holders.add(h.host, o, o.suspicion())
 	cs.board.count(o, places.OnHost)
+	cs.board.turns.of(o.agent()).serve(event.Tenant(o.name))
 	if o.needsPlace() {
 		cs.board.limitOf(o).placed++ // unfile reviews the limit
 	}
@@ -262,7 +269,7 @@ func (cs *Claims) free(o *offer) {
 	o.promised = nil
 	delete(w.kept, o)
 	cs.forget(w)
-	cs.board.leaveHolder(w.claim.Holder, o)
+	cs.board.leaveHolder(w.host, o)
 	if o.needsPlace() {
 		cs.board.place(o, -1)
 	}

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -33,5 +34,24 @@ func TestRunThatWaitedForItsLimitIsLostAfterAWithdrawnClaim(t *testing.T) {
 	l.Advance(time.Minute, true)
 	if due, want := l.Due(10), []event.Command{event.ExpireRun{Run: "waiting", Tail: 1}}; !slices.Equal(due, want) {
 		t.Errorf("verdicts: %v, want %v", due, want)
+	}
+}
+
+// BenchmarkManyMaxes lets one run come, get a host and end, while others with the same key wait. Each has another max.
+func BenchmarkManyMaxes(b *testing.B) {
+	for _, waiting := range []int{1000, 20_000} {
+		b.Run(fmt.Sprint(waiting), func(b *testing.B) {
+			s := newStage()
+			offer := func() {
+				s.offer(event.RunID(fmt.Sprint("r", len(s.runs))), &event.Dispatch{Limit: event.Limit{Key: "k", Max: len(s.runs) + 1}})
+			}
+			for range waiting {
+				offer()
+			}
+			for b.Loop() {
+				offer()
+				s.end(s.take(s.enter("h", "", 1))[0])
+			}
+		})
 	}
 }

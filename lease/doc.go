@@ -16,8 +16,9 @@
 // leader reads them and gives every lease its full time again ([Lessor.Restart]).
 //
 // The Lessor also has a board of the runs that claims can get (board.go), by agent and by tenant (tenants.go). [Claims] deals
-// them to the waiting claims in turn. The tenant with the fewest runs on hosts comes first, and within it the highest priority
-// and then the oldest run (search.go). It keeps runs apart that may crash their hosts (holders.go). A host
+// them to the waiting claims in turn. The tenant with the fewest runs on hosts comes first, and among equals the one that was
+// served longest ago (turns.go). Within a tenant, the highest priority comes first, and then the oldest run (search.go).
+// It keeps runs apart that may crash their hosts (holders.go, hosts.go). A host
 // does not get a run that it has given back, and such a run fails if no other host is left (given_back.go).
 //
 // A takeover window does not count while a run has an excuse (excuse.go): a host for it is alive, its limit is full

@@ -36,8 +36,8 @@ type audience struct {
 
 // host is a holder that claims the runs of an agent.
 type host struct {
-	agent  event.AgentName
-	holder event.HolderID
+	agent event.AgentName
+	id    hostID
 }
 
 // presence says until when one host, or the hosts with the same claims, are alive.
@@ -102,7 +102,7 @@ func (es *excuses) arrive(c *event.Claim) []*presence {
 	if es.size() >= es.sweepAt {
 		es.sweep()
 	}
-	h := host{c.Agent, c.Holder}
+	h := host{c.Agent, hostOf(c)}
 	if es.holders[h] == nil {
 		es.holders[h] = new(presence)
 	}

@@ -12,7 +12,7 @@ import (
 // A suspect can wait for another one: for its child, for a place in a limit, or in code that the cluster cannot see. So it keeps
 // others from its host only for the time of its probe. If the host is alive after that, the suspect gives way, and counts like
 // any other run. If the host then dies, the next probe is twice as long. So in the end, even a slow crash falls into a probe.
-type holders map[event.HolderID]*holder
+type holders map[hostID]*holder
 
 // firstProbe is the length of a probe, until a death has come after one.
 const firstProbe = 3 * time.Second
@@ -26,7 +26,7 @@ type holder struct {
 	atOnce   map[int]int // how many of the suspects have each AtOnce
 }
 
-func (hs holders) add(id event.HolderID, o *offer, s event.Suspicion) {
+func (hs holders) add(id hostID, o *offer, s event.Suspicion) {
 	h := hs[id]
 	if h == nil {
 		h = &holder{runs: make(map[*offer]event.Suspicion), atOnce: make(map[int]int)}
@@ -39,7 +39,7 @@ func (hs holders) add(id event.HolderID, o *offer, s event.Suspicion) {
 }
 
 // remove reports whether the run was a suspect.
-func (hs holders) remove(id event.HolderID, o *offer) (suspect bool) {
+func (hs holders) remove(id hostID, o *offer) (suspect bool) {
 	h := hs[id]
 	s := h.runs[o]
 	if delete(h.runs, o); len(h.runs) == 0 {
@@ -56,7 +56,7 @@ func (hs holders) remove(id event.HolderID, o *offer) (suspect bool) {
 }
 
 // admits reports whether a host may get one more run with that suspicion.
-func (hs holders) admits(id event.HolderID, s event.Suspicion) bool {
+func (hs holders) admits(id hostID, s event.Suspicion) bool {
 	h := hs[id]
 	if h == nil || s.Deaths == 0 {
 		return true
@@ -72,7 +72,7 @@ func (hs holders) admits(id event.HolderID, s event.Suspicion) bool {
 
 // died notes the company of all runs of a host. It is called when the first lease expires, because the others follow one by
 // one.
-func (hs holders) died(id event.HolderID) {
+func (hs holders) died(id hostID) {
 	h, takenOver := hs[id], 0
 	for o := range h.runs {
 		if o.dispatch.OrZero().TakenOver {
@@ -122,9 +122,9 @@ func (b *board) alive(it *item, now time.Duration) {
 		return
 	}
 	if s := o.watched(); s.Deaths > 0 && now-it.since >= firstProbe && now-it.since >= b.probeOf(o) {
-		b.leaveHolder(o.lease.holder, o)
+		b.leaveHolder(o.host(), o)
 		it.probed = true
-		b.holders.add(o.lease.holder, o, o.watched())
+		b.holders.add(o.host(), o, o.watched())
 	}
 }
 
@@ -189,7 +189,7 @@ func (hs holders) deferLapse(it *item) bool {
 	}
 	it.deferred = true
 	end := it.leaseEnd
-	for other, s := range hs[it.offer.lease.holder].runs {
+	for other, s := range hs[it.offer.host()].runs {
 		if s.Deaths > 0 && other.promised == nil {
 			it.leaseEnd = max(it.leaseEnd, other.item.leaseEnd+1)
 		}

@@ -22,6 +22,7 @@ type item struct {
 
 	since    time.Duration // when the epoch began
 	probed   bool          // as a suspect, it has passed its probe in this epoch: see [holders]
+	ownHost  bool          // the host of this epoch serves only the run's tenant: see [hostID]
 	deferred bool          // since the last renewal: see [holders.deferLapse]
 
 	leaseEnd  time.Duration // valid while the lease is held

@@ -117,13 +117,17 @@ func (l *Lessor) change(v *event.LeaseView) {
 	case it == nil:
 		it = newItem(v, l.start(), 0)
 		l.items[n] = it
+		l.claims.noteHost(it, v, nil)
 		l.offer(it, v, 0)
 		l.watchGivenBack(it.offer, 0)
 	case it.describes(v):
 		it.change(v, l.start())
 	default:
-		slept := it.sleeps()
+		slept, picked := it.sleeps(), it.promised()
 		company := l.retract(it, v)
+		if v.Epoch != it.epoch {
+			l.claims.noteHost(it, v, picked)
+		}
 		if it.change(v, l.start()); slept && it.windowMs != nil {
 			it.windowEnd = l.start() + ms(*it.windowMs)
 		}

@@ -1,15 +1,12 @@
 package lease
 
-import (
-	"slices"
-
-	"github.com/runlog/runlog/event"
-)
+import "github.com/runlog/runlog/event"
 
 // limit counts the runs with one key that have a place or are promised one.
 type limit struct {
-	placed  int
-	cohorts []*cohort
+	placed   int
+	reviewed int                                 // what placed was at the last review
+	cohorts  map[int]map[event.AgentName]*cohort // by their max. Each has runs
 }
 
 // cohort has the runs of one agent that need a place in the same limit. It is in the tree of its tenant only while the limit
@@ -47,21 +44,45 @@ func (b *board) unlistCohort(l *cohort) {
 
 func (b *board) limitOf(o *offer) *limit {
 	if b.limits[o.limitKey()] == nil {
-		b.limits[o.limitKey()] = new(limit)
+		b.limits[o.limitKey()] = &limit{cohorts: make(map[int]map[event.AgentName]*cohort)}
 	}
 	return b.limits[o.limitKey()]
 }
 
+// cohortOf returns the cohort for a run that needs a place. It can be nil unless the run is filed.
 func (b *board) cohortOf(o *offer) *cohort {
-	of := b.limitOf(o)
-	for _, l := range of.cohorts {
-		if l.agent == o.agent() && l.max == o.dispatch.Limit.Max {
-			return l
+	if of := b.limits[o.limitKey()]; of != nil {
+		return of.cohorts[o.dispatch.Limit.Max][o.agent()]
+	}
+	return nil
+}
+
+// joinCohort files a run that needs a place.
+func (b *board) joinCohort(o *offer) {
+	l := b.cohortOf(o)
+	if l == nil {
+		l = &cohort{agent: o.agent(), limit: b.limitOf(o), max: o.dispatch.Limit.Max, excuse: excuse{until: never}}
+		if l.limit.cohorts[l.max] == nil {
+			l.limit.cohorts[l.max] = make(map[event.AgentName]*cohort)
+		}
+		l.limit.cohorts[l.max][l.agent] = l
+	}
+	b.unlistCohort(l)
+	l.runs = l.runs.with(&o.node)
+	b.reviewCohort(l)
+}
+
+// leaveCohort undoes joinCohort.
+func (b *board) leaveCohort(o *offer) {
+	l := b.cohortOf(o)
+	b.unlistCohort(l)
+	if l.runs = l.runs.without(&o.node); l.runs == nil {
+		if delete(l.limit.cohorts[l.max], l.agent); len(l.limit.cohorts[l.max]) == 0 {
+			delete(l.limit.cohorts, l.max)
 		}
 	}
-	l := &cohort{agent: o.agent(), limit: of, max: o.dispatch.Limit.Max, excuse: excuse{until: never}}
-	of.cohorts = append(of.cohorts, l)
-	return l
+	b.reviewCohort(l)
+	b.review(o.limitKey())
 }
 
 // place changes the count of the run's limit.
@@ -70,19 +91,26 @@ func (b *board) place(o *offer, by int) {
 	b.review(o.limitKey())
 }
 
-// review lists the cohorts of a limit that have runs and a place, and forgets what is empty.
+// review looks at the cohorts whose max the count of a limit has passed, and forgets a limit that is empty.
 func (b *board) review(key event.LimitKey) {
 	of := b.limits[key]
-	for _, l := range of.cohorts {
-		b.excuses.set(&l.excuse, l.full() && l.runs != nil, 0) // a promised run can still be parked at an empty cohort
-		if l.full() {
-			b.unlistCohort(l)
-		} else if !l.listed && l.runs != nil {
-			l.node, l.listed = node{name: l.runs.leftmost().name, last: l.runs.end, rank: l.runs.first, of: l}, true
-			b.list(l.agent, &l.node)
+	for passed := min(of.reviewed, of.placed) + 1; passed <= max(of.reviewed, of.placed); passed++ {
+		for _, l := range of.cohorts[passed] {
+			b.reviewCohort(l)
 		}
 	}
-	if of.cohorts = slices.DeleteFunc(of.cohorts, func(l *cohort) bool { return l.runs == nil }); len(of.cohorts) == 0 && of.placed == 0 {
+	if of.reviewed = of.placed; len(of.cohorts) == 0 && of.placed == 0 {
 		delete(b.limits, key)
+	}
+}
+
+// reviewCohort lists a cohort if it has runs and a place.
+func (b *board) reviewCohort(l *cohort) {
+	b.excuses.set(&l.excuse, l.full() && l.runs != nil, 0) // a promised run can still be parked at an empty cohort
+	if l.full() {
+		b.unlistCohort(l)
+	} else if !l.listed && l.runs != nil {
+		l.node, l.listed = node{name: l.runs.leftmost().name, last: l.runs.end, rank: l.runs.first, of: l}, true
+		b.list(l.agent, &l.node)
 	}
 }

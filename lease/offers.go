@@ -29,7 +29,7 @@ func (l *Lessor) retract(it *item, v *event.LeaseView) (company int32) {
 	}
 	if v.State == event.LeaseStateLapsed && v.Epoch == it.epoch && !v.Ended {
 		if it.state == event.LeaseStateHeld && o.company == 0 {
-			l.board.holders.died(o.lease.holder)
+			l.board.holders.died(o.host())
 		}
 		company = o.company
 	}
@@ -59,6 +59,14 @@ func (l *Lessor) offer(it *item, v *event.LeaseView, company int32) {
 	}
 	it.offer = o
 	l.board.add(o)
+}
+
+// promised returns the claim for which the run is kept, or nil.
+func (it *item) promised() *Waiter {
+	if it.offer == nil {
+		return nil
+	}
+	return it.offer.promised
 }
 
 // sleeps reports whether the run waits for a time, a message or a call. Its deadline is then on the log's clock.
@@ -98,8 +106,8 @@ func (l *Lessor) excuseOf(it *item) *excuse {
 		return e
 	}
 	if o.needsPlace() {
-		if cohort := &l.board.cohortOf(o).excuse; cohort.until > e.until {
-			e = cohort
+		if cohort := l.board.cohortOf(o); cohort != nil && cohort.until > e.until {
+			e = &cohort.excuse
 		}
 	}
 	if p := l.excuses.ofHosts(o); p != nil && (p.until > l.now || p.until > e.until) {

@@ -11,8 +11,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// fairPicks returns what a claim must get. It looks at all runs for each pick.
-func fairPicks(all map[event.RunID]event.LeaseView, c event.Claim, concurrency int) (picks []event.RunID) {
+// fairPicks returns what a claim must get. It looks at all runs for each pick, and adds its turn to served.
+func fairPicks(all map[event.RunID]event.LeaseView, c event.Claim, concurrency int, served *servings) (picks []event.RunID) {
 	for len(picks) < c.Max {
 		onHosts, ofTenant, ofLimit := 0, map[string]int{}, map[event.LimitKey]int{}
 		var ready []event.LeaseView
@@ -41,11 +41,33 @@ func fairPicks(all map[event.RunID]event.LeaseView, c event.Claim, concurrency i
 		if len(next) == 0 || concurrency > 0 && onHosts >= concurrency {
 			break
 		}
-		picks = append(picks, slices.MinFunc(next, func(a, b event.LeaseView) int {
-			return cmp.Or(ofTenant[event.Tenant(a.Offer.Thread)]-ofTenant[event.Tenant(b.Offer.Thread)], cmp.Compare(a.Offer.Order, b.Offer.Order))
-		}).Run)
+		first := slices.MinFunc(next, func(a, b event.LeaseView) int {
+			x, y := event.Tenant(a.Offer.Thread), event.Tenant(b.Offer.Thread)
+			return cmp.Or(ofTenant[x]-ofTenant[y], served.last[x]-served.last[y], cmp.Compare(a.Offer.Order, b.Offer.Order))
+		})
+		served.turns++
+		picks, served.last[event.Tenant(first.Offer.Thread)] = append(picks, first.Run), served.turns
 	}
 	return picks
+}
+
+// servings has the last turn of each tenant.
+type servings struct {
+	turns int
+	last  map[string]int
+}
+
+// arrive is called before a run of that thread begins to wait.
+func (s *servings) arrive(all map[event.RunID]event.LeaseView, thread event.ThreadID) {
+	tenant := event.Tenant(thread)
+	for _, v := range all {
+		if !v.Ended && v.State != event.LeaseStateHeld && event.Tenant(v.Offer.Thread) == tenant {
+			return
+		}
+	}
+	if last, known := s.last[tenant]; !known || last < s.turns-recentTurns {
+		s.last[tenant] = s.turns - recentTurns
+	}
 }
 
 func TestClaimsGetRunsInFairOrder(t *testing.T) {
@@ -54,16 +76,18 @@ func TestClaimsGetRunsInFairOrder(t *testing.T) {
 	reaches := rapid.SampledFrom([]event.Reach{
 		{}, {}, {}, {Threads: "a"}, {Threads: "a:"}, {Threads: "a:x/"}, {Threads: "b:"}, {Threads: "a", OneThread: true}, {Threads: "a:y", OneThread: true},
 	})
-	limits := rapid.SampledFrom([]event.Limit{{}, {}, {Key: "k", Max: 1}, {Key: "k", Max: 3}, {Key: "l", Max: 2}})
+	limits := rapid.SampledFrom([]event.Limit{{}, {}, {Key: "k", Max: 1}, {Key: "k", Max: 2}, {Key: "k", Max: 3}, {Key: "k", Max: 5}, {Key: "l", Max: 2}})
 	priorities := rapid.SampledFrom([]event.Priority{"", event.PriorityLow, event.PriorityNormal, event.PriorityHigh})
 	rapid.Check(t, func(t *rapid.T) {
-		s, concurrency := newStage(), 0
+		s, concurrency, served := newStage(), 0, &servings{last: map[string]int{}}
 		var held []event.RunID
 		t.Repeat(map[string]func(*rapid.T){
 			"create": func(t *rapid.T) {
 				for range rapid.IntRange(1, 8).Draw(t, "runs") {
 					d := &event.Dispatch{Limit: limits.Draw(t, "limit"), Job: event.Job{Priority: priorities.Draw(t, "priority")}}
-					s.offerIn(threads.Draw(t, "thread"), event.RunID(fmt.Sprint("r", len(s.runs))), d)
+					thread := threads.Draw(t, "thread")
+					served.arrive(s.runs, thread)
+					s.offerIn(thread, event.RunID(fmt.Sprint("r", len(s.runs))), d)
 				}
 			},
 			"claim": func(t *rapid.T) {
@@ -72,7 +96,7 @@ func TestClaimsGetRunsInFairOrder(t *testing.T) {
 					Holder: "h", Reach: rapid.SliceOfN(reaches, 1, 2).Draw(t, "reach"), Max: rapid.IntRange(1, 6).Draw(t, "max"),
 					Key: event.HashKey("claim", fmt.Sprint(s.claims)),
 				}
-				fair := fairPicks(s.runs, c, concurrency)
+				fair := fairPicks(s.runs, c, concurrency, served)
 				if got := s.take(s.Claims().Enter(c)); !slices.Equal(got, fair) {
 					t.Fatalf("the claim gets %v, want %v", got, fair)
 				}
@@ -86,6 +110,7 @@ func TestClaimsGetRunsInFairOrder(t *testing.T) {
 				if rapid.Bool().Draw(t, "ends") {
 					s.end(held[i])
 				} else {
+					served.arrive(s.runs, s.runs[held[i]].Offer.Thread)
 					s.change(held[i], released)
 				}
 				held = slices.Delete(held, i, i+1)

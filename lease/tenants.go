@@ -19,7 +19,7 @@ type tenant struct {
 // tenantRank returns the rank of a tenant whose next run has the rank next.
 func (b *board) tenantRank(agent event.AgentName, name string, next rank) rank {
 	if next.class == ordinary {
-		next.weight = int32(b.places.Working(agent, name))
+		next.weight, next.served = int32(b.places.Working(agent, name)), b.turns.of(agent).lastOf(name)
 	}
 	return next
 }
@@ -59,7 +59,7 @@ func (b *board) unlist(agent event.AgentName, n *node) *tenant {
 	return t
 }
 
-// rerank moves a tenant after its first run, or the number of its runs on hosts, may have changed.
+// rerank moves a tenant after its first run, its turn, or the number of its runs on hosts, may have changed.
 func (b *board) rerank(agent event.AgentName, name string) {
 	all := b.ready[agent]
 	if all == nil || all.tenants[name] == nil {

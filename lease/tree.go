@@ -12,6 +12,7 @@ import (
 type rank struct {
 	class  class
 	weight int32 // of a run: minus its priority. Of a tenant: its runs on hosts. Among separated suspects, always 0
+	served int64 // only of a tenant: see [turns]
 	order  uint64
 }
 
@@ -26,7 +27,7 @@ const (
 )
 
 func (r rank) compare(other rank) int {
-	return cmp.Or(cmp.Compare(r.class, other.class), cmp.Compare(r.weight, other.weight), cmp.Compare(r.order, other.order))
+	return cmp.Or(cmp.Compare(r.class, other.class), cmp.Compare(r.weight, other.weight), cmp.Compare(r.served, other.served), cmp.Compare(r.order, other.order))
 }
 
 func (r rank) before(other rank) bool { return r.compare(other) < 0 }

@@ -14,6 +14,8 @@ type limits map[event.LimitKey]*limitGroup
 type limitGroup struct {
 	hosted  [event.PlaceWanted + 1]int // the runs whose lease is held or has expired, by the state of their place
 	waiting map[int][]*OpenRun         // the others by their Max, in order of creation
+	// filling has, for each number of used places, the values of Max whose waiting runs are enough to fill their free places.
+	filling map[int][]int
 }
 
 // placed returns how many places no waiting run can get.
@@ -28,7 +30,7 @@ func (l limits) add(e *OpenRun) {
 	limit := e.dispatch.Limit
 	g := l[limit.In(e.thread.ID)]
 	if g == nil {
-		g = &limitGroup{waiting: make(map[int][]*OpenRun)}
+		g = &limitGroup{waiting: make(map[int][]*OpenRun), filling: make(map[int][]int)}
 		l[limit.In(e.thread.ID)] = g
 	}
 	if e.dispatch.PlacedWith(e.lease) {
@@ -37,6 +39,9 @@ func (l limits) add(e *OpenRun) {
 	}
 	at, _ := slices.BinarySearchFunc(g.waiting[limit.Max], e, bySID)
 	g.waiting[limit.Max] = slices.Insert(g.waiting[limit.Max], at, e)
+	if used := limit.Max - len(g.waiting[limit.Max]); used >= 0 {
+		g.filling[used] = append(g.filling[used], limit.Max)
+	}
 }
 
 func (l limits) remove(e *OpenRun) {
@@ -45,20 +50,32 @@ func (l limits) remove(e *OpenRun) {
 	}
 	limit := e.dispatch.Limit
 	g := l[limit.In(e.thread.ID)]
-	switch list := g.waiting[limit.Max]; {
-	case e.dispatch.PlacedWith(e.lease):
+	if e.dispatch.PlacedWith(e.lease) {
 		g.hosted[e.dispatch.PlaceWith(e.lease)]--
-	case len(list) == 1:
-		delete(g.waiting, limit.Max)
-	default: // The oldest runs leave first, so moving the older ones costs least.
-		at, _ := slices.BinarySearchFunc(list, e, bySID)
-		copy(list[1:], list[:at])
-		list[0] = nil
-		g.waiting[limit.Max] = list[1:]
+	} else {
+		g.removeWaiting(e, limit.Max)
 	}
 	if g.placed() == 0 && g.hosted[event.PlaceYielded] == 0 && len(g.waiting) == 0 {
 		delete(l, limit.In(e.thread.ID))
 	}
+}
+
+func (g *limitGroup) removeWaiting(e *OpenRun, most int) {
+	list := g.waiting[most]
+	used := most - len(list)
+	if others := slices.DeleteFunc(g.filling[used], func(m int) bool { return m == most }); len(others) > 0 {
+		g.filling[used] = others
+	} else {
+		delete(g.filling, used)
+	}
+	if len(list) == 1 {
+		delete(g.waiting, most)
+		return
+	}
+	at, _ := slices.BinarySearchFunc(list, e, bySID)
+	copy(list[1:], list[:at]) // the oldest runs leave first, so moving the older ones costs least
+	list[0] = nil
+	g.waiting[most] = list[1:]
 }
 
 // Reached reports whether a limit has no place for one more run of that thread.
@@ -102,9 +119,9 @@ func (o *OpenRuns) LastFitting(key event.LimitKey) (last *OpenRun) {
 	if g == nil {
 		return nil
 	}
-	for most, list := range g.waiting { // in any order: the oldest wins
-		if free := most - g.placed(); free > 0 && free <= len(list) && (last == nil || bySID(list[free-1], last) < 0) {
-			last = list[free-1]
+	for _, most := range g.filling[g.placed()] { // in any order: the oldest wins
+		if e := g.waiting[most][most-g.placed()-1]; last == nil || bySID(e, last) < 0 {
+			last = e
 		}
 	}
 	return last

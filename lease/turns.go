@@ -1,0 +1,74 @@
+package lease
+
+import (
+	"maps"
+
+	"github.com/runlog/runlog/event"
+)
+
+// recentTurns is for how many turns an agent remembers a tenant without filed runs. Any other tenant counts as served just before
+// those turns. If it counted as never served, a steady flow of new tenants would keep the known ones waiting for ever.
+const recentTurns = 64
+
+// idleAgents is how many agents without filed runs keep their turns at least.
+const idleAgents = 1024
+
+// turns knows when each agent has last served a tenant. A turn is one run that gets a host. It changes no tree: see [board.rerank].
+type turns struct {
+	agents  map[event.AgentName]*agentTurns
+	sweepAt int // the size at which idle agents are forgotten
+}
+
+type agentTurns struct {
+	last    int64
+	recent  [recentTurns]string // the tenants of the last turns, as a ring
+	waiting map[string]waitingTenant
+}
+
+// waitingTenant is a tenant with filed runs. It keeps its turn while its limits are full.
+type waitingTenant struct {
+	runs   int
+	served int64
+}
+
+func (ts *turns) of(agent event.AgentName) *agentTurns {
+	if ts.agents[agent] == nil {
+		if len(ts.agents) >= ts.sweepAt {
+			maps.DeleteFunc(ts.agents, func(_ event.AgentName, t *agentTurns) bool { return len(t.waiting) == 0 })
+			ts.sweepAt = idleAgents + 2*len(ts.agents)
+		}
+		ts.agents[agent] = &agentTurns{waiting: make(map[string]waitingTenant)}
+	}
+	return ts.agents[agent]
+}
+
+// lastOf returns the turn at which a tenant counts as served.
+func (t *agentTurns) lastOf(tenant string) int64 {
+	if w, waits := t.waiting[tenant]; waits {
+		return w.served
+	}
+	for turn := t.last; turn > max(0, t.last-recentTurns); turn-- {
+		if t.recent[turn%recentTurns] == tenant {
+			return turn
+		}
+	}
+	return t.last - recentTurns
+}
+
+// count changes the number of a tenant's filed runs.
+func (t *agentTurns) count(tenant string, by int) {
+	if runs := t.waiting[tenant].runs + by; runs > 0 {
+		t.waiting[tenant] = waitingTenant{runs, t.lastOf(tenant)}
+	} else {
+		delete(t.waiting, tenant)
+	}
+}
+
+// serve gives the next turn to a tenant.
+func (t *agentTurns) serve(tenant string) {
+	t.last++
+	t.recent[t.last%recentTurns] = tenant
+	if w, waits := t.waiting[tenant]; waits {
+		t.waiting[tenant] = waitingTenant{w.runs, t.last}
+	}
+}
