@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { until } from "../../js/tests/stage.js";
 import { attemptsOf, stop } from "./office.js";
+import { Thread } from "./play.js";
 import { sleep, step, tool } from "./program.js";
 
 /** @type {Record<string, (office: import("./office.js").Office) => Promise<void>>} */
@@ -15,6 +16,17 @@ export const servings = {
       for (const later of asked.slice(n + 2)) assert.deepEqual([(await later.run.read()).epoch, later.job.messages], [0, []]);
       job.openAll();
       await run.ended("completed");
+    }
+    await stop(host);
+  },
+
+  async "tenants take turns, so the only job of one does not wait behind the backlogs of others"(office) {
+    const agent = `${office.prefix}agent`, asked = [await office.ask([step("work")], { agent })];
+    for (const id of ["a:1", "a:2", "a:3", "b:1", "b:2", "small:1"]) asked.push(await office.askIn(new Thread(asked[0].run.thread.stage, office.prefix + id), [step("work")], { agent }));
+    const host = office.serve({ agent, concurrency: 1 });
+    for (const n of [0, 1, 4, 6, 2, 5, 3]) {
+      asked[n].job.openAll();
+      await asked[n].run.ended("completed");
     }
     await stop(host);
   },

@@ -213,14 +213,36 @@ func claimsKeepTheirOrder(c court) {
 		certain := where(c.fellows(first), func(r *run) bool {
 			return event.Tenant(r.thread) == event.Tenant(first.thread) && c.worksThroughout(r, at-claimTime, at+claimTime)
 		})
-		possible := where(c.created, func(r *run) bool {
-			agent, known := c.agentOf(r)
-			return event.Tenant(r.thread) == event.Tenant(second.thread) && (!known || agent == c.terms[first.job].agent) && r.mayHaveHost(at-claimTime, at+claimTime)
-		})
+		possible := c.mayBeServed(second, at-claimTime, at+claimTime)
 		if len(possible) < len(certain) {
 			c.objects("", "%s gets a host at %v beside %v, before %s beside %v", first.id, at, idsOf(certain), second.id, idsOf(possible))
 		}
 	}
+}
+
+// tenantsTakeTurns bounds the wait of a tenant without a run on a host: each other tenant passes it at most once.
+func tenantsTakeTurns(c court) {
+	passers := map[*run][]*run{}
+	for first, waiting := range c.choices() {
+		if event.Tenant(first.thread) == event.Tenant(waiting.thread) {
+			continue
+		}
+		for _, other := range passers[waiting] {
+			from, to := min(first.readyUntil(), other.readyUntil())-claimTime, max(first.readyUntil(), other.readyUntil())+claimTime
+			if event.Tenant(other.thread) == event.Tenant(first.thread) && c.isCalm(from, to) && len(c.mayBeServed(waiting, from, to)) == 0 {
+				c.objects("", "%s and %s get hosts between %v and %v, and the tenant of %s gets none", other.id, first.id, from, to, waiting.id)
+			}
+		}
+		passers[waiting] = append(passers[waiting], first)
+	}
+}
+
+// mayBeServed returns the runs with the tenant and the agent of a plain run that can have had a host between two times.
+func (h *history) mayBeServed(like *run, from, to time.Duration) []*run {
+	return where(h.created, func(r *run) bool {
+		agent, known := h.agentOf(r)
+		return event.Tenant(r.thread) == event.Tenant(like.thread) && (!known || agent == h.terms[like.job].agent) && r.mayHaveHost(from, to)
+	})
 }
 
 // worksThroughout reports whether a run without children has had one host from one time to another.

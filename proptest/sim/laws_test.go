@@ -43,6 +43,7 @@ var laws = []law{
 	{"a pause holds", pausesHold},
 	{"the concurrency of an agent holds", concurrencyHolds},
 	{"claims keep their order", claimsKeepTheirOrder},
+	{"tenants take turns", tenantsTakeTurns},
 	{"no place stays empty while a run is ready", noPlaceStaysEmpty},
 	{"each time of a schedule has at most one run", timesHaveOneRun},
 	{"no time of a schedule is missed", noTimeIsMissed},
