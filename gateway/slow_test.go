@@ -103,17 +103,20 @@ func TestManyReaders(t *testing.T) {
 func TestAnswersHaveABudget(t *testing.T) {
 	tier.Large(t)
 	t.Parallel()
-	h := start(t)
-	const size = 12 << 20 // more than the buffers of the sockets
-	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewBudget(2*size + size/2)
+	h := start(t, func(c *Config) { c.ReadWait = time.Second })                // a request waits so long for memory
+	const size = 12 << 20                                                      // more than the buffers of the sockets
+	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewAnswerBudget(2 * size) // for one answer. Another one is outside
 	h.run("r")
 	pad := strings.Repeat("x", 1<<19)
 	h.append("r", `{"type":"TEXT_MESSAGE_START","messageId":"m"}`)
 	for range size >> 19 {
 		h.append("r", fmt.Sprintf(`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":%q}`, pad))
 	}
-	stuck := []net.Conn{h.stuck("/v1/runs/r/transcript"), h.stuck("/v1/runs/r/events?join=snapshot")}
-	await.Until(h.t, "two answers are held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes() >= 2*size })
+	var stuck []net.Conn
+	for _, path := range []string{"/v1/runs/r/transcript", "/v1/runs/r/events?join=snapshot"} {
+		stuck = append(stuck, h.stuck(path))
+		await.Until(h.t, "only the answers are held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes()/size == int64(len(stuck)) })
+	}
 	for _, path := range []string{"/v1/runs/r/transcript", "/v1/runs/r/events?join=snapshot"} {
 		r := h.problem(429, "overloaded", "GET", path, "", "Accept", "text/event-stream")
 		if r.header.Get("Retry-After") == "" || r.header.Get("ETag") != "" {
@@ -126,7 +129,7 @@ func TestAnswersHaveABudget(t *testing.T) {
 	}
 	await.Until(h.t, "no answer is held", func() bool { return resourceOf[*tail.API](h.gw).Folds.Answers.Bytes() == 0 })
 	h.must(200, "GET", "/v1/runs/r/transcript", "")
-	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewBudget(size / 2)
+	resourceOf[*tail.API](h.gw).Folds.Answers = flow.NewAnswerBudget(size / 2)
 	h.must(200, "GET", "/v1/runs/r/transcript", "") // larger than the whole budget, but no other answer uses it
 }
 

@@ -10,6 +10,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/memory"
 )
 
 const (
@@ -57,6 +58,11 @@ func NewFinder(runs Runs, threads Threads) *Finder {
 
 // Find calls found once for each of the attachments that the thread has. If they are large, it finds only some.
 func (f *Finder) Find(ctx context.Context, thread event.ThreadID, digests []string, found func(digest string, attachment []byte)) error {
+	// Their sizes and places are not known yet. The answer needs half as many copies as a fold.
+	most := min(foundBytes, int64(len(digests))*event.MaxEventBytes)
+	if err := memory.Reserve(ctx, memory.Need{Bytes: most / 2, Remote: true}); err != nil {
+		return err
+	}
 	s := search{finder: f, thread: thread, wanted: make(map[string]bool), found: found}
 	for _, digest := range digests {
 		s.wanted[digest] = true

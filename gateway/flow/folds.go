@@ -2,90 +2,151 @@ package flow
 
 import (
 	"context"
+	"math"
+	"runtime/debug"
 	"sync"
 	"time"
 
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/detour"
+	"github.com/runlog/runlog/internal/memory"
 )
 
-// Folds limits the memory of answers that are computed from events.
+// Folds limits the memory of answers that are computed from events. A request does not know their size at first, so it begins with
+// a slot, which is enough for a small answer. Before it reads more, it exchanges the slot for bytes: see [memory.Reserve].
 type Folds struct {
-	running  chan struct{} // one element for each running fold that needs only this node
-	archived chan struct{} // one element for each running fold that reads the archive
-	Answers  *Budget       // memory of the answers that are not written yet
-	wait     time.Duration // how long a fold waits at most until it can run
+	running  chan struct{} // the slots of small folds that need only this node
+	archived chan struct{} // the slots of small folds that read the archive
+	waiting  chan struct{} // the slots of large folds that wait for memory
+	Answers  *AnswerBudget
+	wait     time.Duration // after this time, a request no longer waits for a slot or for memory
 }
 
-// maxFolds is the number of folds that can run at the same time. Each can need as much memory as a run. More
-// folds than processors would only use memory while they wait.
-const maxFolds = 16
+const (
+	// The slots are separate, so that a slow bucket and large runs do not delay other folds.
+	maxFolds         = 16
+	maxArchivedFolds = 32
+	maxWaitingFolds  = 128
+	// copies is how often the data of an answer can be in memory at once: in a checkpoint, the fold, a conversion and the answer.
+	copies           = 4
+	smallAnswerBytes = copies * memory.SmallBytes
+)
 
-// maxArchivedFolds is the same for folds that read the archive. They have their own limit, so that a slow bucket does
-// not delay the other folds.
-const maxArchivedFolds = 32
+// answersBytes returns the budget for a soft memory limit of the runtime.
+func answersBytes(limit int64) int64 {
+	if limit == math.MaxInt64 { // there is none
+		return 256 << 20
+	}
+	return max(limit/8, 32<<20)
+}
 
-// answersBytes is the memory for computed Answers: projections, and the snapshots for clients that join.
-const answersBytes = 128 << 20
-
-// NewFolds returns the limits. A fold waits at most for the given time until it can run.
+// NewFolds returns the limits. A request waits at most for the given time.
 func NewFolds(wait time.Duration) *Folds {
 	return &Folds{
-		running: make(chan struct{}, maxFolds), archived: make(chan struct{}, maxArchivedFolds),
-		Answers: NewBudget(answersBytes), wait: wait,
+		running: make(chan struct{}, maxFolds), archived: make(chan struct{}, maxArchivedFolds), waiting: make(chan struct{}, maxWaitingFolds),
+		Answers: NewAnswerBudget(answersBytes(debug.SetMemoryLimit(-1))), wait: wait,
 	}
 }
 
-// Answer builds an answer from folds. It limits the number of folds that run at the same time, and takes the
-// answer's size from the budget. build must read with the context that it gets. Call free when the answer is written.
+// Answer builds an answer from folds. build must read with the context that it gets. Afterwards, only the size of the answer stays
+// reserved. Call free when the answer is written.
 func (f *Folds) Answer(ctx context.Context, build func(context.Context) ([]byte, error)) (free func(), err error) {
-	wait, cancel := context.WithTimeoutCause(ctx, f.wait, response.ErrOverloaded)
+	a := &answering{folds: f, deadline: time.Now().Add(f.wait)}
+	wait, cancel := context.WithDeadlineCause(ctx, a.deadline, response.ErrOverloaded)
 	defer cancel()
-	select {
-	case f.running <- struct{}{}:
-	case <-wait.Done():
-		return nil, context.Cause(wait)
+	if err := a.enter(wait, f.running); err != nil {
+		return nil, err
 	}
-	s := &foldSlot{folds: f, in: f.running}
-	defer s.leave()
-	b, err := build(detour.With(ctx, s.move))
+	defer func() {
+		if a.end(); free == nil { // also after a panic
+			a.free()
+		}
+	}()
+	b, err := build(memory.WithBudget(detour.With(ctx, a.detour), a.reserve))
+	if err == nil {
+		err = a.resize(ctx, share{bytes: int64(cap(b))})
+	}
 	if err != nil {
 		return nil, err
 	}
-	free, ok := f.Answers.Take(cap(b))
-	if !ok {
-		return nil, response.ErrOverloaded
-	}
-	return free, nil
+	return a.free, nil
 }
 
-// foldSlot is the place of one fold in one of the two limits.
-type foldSlot struct {
-	folds *Folds
-	in    chan struct{} // nil: in neither
+// answering is what one call of [Folds.Answer] holds.
+type answering struct {
+	folds    *Folds
+	deadline time.Time
+	share    share // protected by the budget
 
-	moved sync.Once // reads of one fold can run at the same time
-	err   error     // of the move
+	mu       sync.Mutex    // reads of one answer can run at the same time
+	slot     chan struct{} // nil: it has none
+	reserved int64
+	ended    bool // a read that outlives its answer takes nothing
 }
 
-// move gives the fold a place among those that read the archive. It first frees its other place.
-func (s *foldSlot) move(ctx context.Context) error {
-	s.moved.Do(func() {
-		<-s.in
-		s.in = nil
-		select {
-		case s.folds.archived <- struct{}{}:
-			s.in = s.folds.archived
-		case <-ctx.Done():
-			s.err = context.Cause(ctx)
-		}
-	})
-	return s.err
-}
-
-func (s *foldSlot) leave() {
-	s.moved.Do(func() {}) // a read that outlives its fold takes no place
-	if s.in != nil {
-		<-s.in
+func (a *answering) enter(ctx context.Context, slots chan struct{}) error {
+	select {
+	case slots <- struct{}{}:
+		a.slot = slots
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
+
+func (a *answering) leave() {
+	if a.slot != nil {
+		<-a.slot
+		a.slot = nil
+	}
+}
+
+// detour moves a small fold to those that read the archive.
+func (a *answering) detour(ctx context.Context) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.slot != a.folds.running {
+		return nil
+	}
+	a.leave()
+	return a.enter(ctx, a.folds.archived)
+}
+
+// reserve exchanges the slot for bytes.
+func (a *answering) reserve(ctx context.Context, need memory.Need) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.ended || need.Bytes <= a.reserved {
+		return nil
+	}
+	select {
+	case a.folds.waiting <- struct{}{}:
+		a.leave()
+		a.slot = a.folds.waiting
+	default: // it waits in its own slot
+	}
+	err := a.resize(ctx, share{copies * need.Bytes, need.Remote})
+	if err == nil {
+		a.leave()
+		a.reserved = need.Bytes
+	}
+	return err
+}
+
+func (a *answering) resize(ctx context.Context, want share) error {
+	if a.folds.Answers.try(&a.share, want) {
+		return nil
+	}
+	ctx, cancel := context.WithDeadlineCause(ctx, a.deadline, response.ErrOverloaded)
+	defer cancel()
+	return a.folds.Answers.await(ctx, &a.share, want)
+}
+
+func (a *answering) end() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.leave()
+	a.ended = true
+}
+
+func (a *answering) free() { a.folds.Answers.try(&a.share, share{}) }

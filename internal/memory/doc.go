@@ -1,2 +1,4 @@
 // Package memory tells the Go runtime how much memory to use. A node with little work uses little memory.
+//
+// It also lets code deep in a request [Reserve] memory from the budget of its caller.
 package memory

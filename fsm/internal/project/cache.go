@@ -26,15 +26,21 @@ type threadTranscripts struct {
 	bytes int // of all transcripts, as [projection.MemoryOf] estimates them
 }
 
-// take returns a thread's transcript, which can be empty, and locks it. It returns nil if that can take long.
-func (c *threadTranscripts) take(id transcriptKey) *threadTranscript {
+// entry returns a thread's transcript, which can be empty.
+func (c *threadTranscripts) entry(id transcriptKey) *threadTranscript {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	t, ok := c.byID.Get(id)
 	if !ok {
 		t = new(threadTranscript)
 		c.byID.Add(id, t)
 	}
-	c.mu.Unlock()
+	return t
+}
+
+// take is entry, and locks the transcript. It returns nil if that can take long.
+func (c *threadTranscripts) take(id transcriptKey) *threadTranscript {
+	t := c.entry(id)
 	if t.waiting.Load() {
 		return nil
 	}

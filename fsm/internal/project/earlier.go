@@ -132,7 +132,11 @@ func (l *earlierLog) Read(r *earlier.Run, from event.Offset, f func(event.Record
 	if err := l.ctx.Err(); err != nil {
 		return err
 	}
-	return l.reads[r].EachWhole(l.ctx, from, f)
+	s := l.reads[r]
+	if err := reserve(l.ctx, bytesOf(s, s.Tail-min(from, s.Tail)), s); err != nil {
+		return err
+	}
+	return s.EachWhole(l.ctx, from, f)
 }
 
 // Transcript implements [earlier.Log].

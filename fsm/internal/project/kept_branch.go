@@ -45,6 +45,10 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	}
 	release = func() { kept.giveBack(key, t) }
 	if t.deleted == deleted && t.fold != nil && read.CompareCursors(t.at, end) <= 0 {
+		if err := t.reserve(ctx); err != nil {
+			release()
+			return branch, nil, err
+		}
 		if continued, err := rd.continueBranch(ctx, t, run, at); err != nil {
 			t.fold = nil // it can be incomplete. The read below says whether the error lasts
 		} else if continued {
@@ -56,7 +60,7 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	if err != nil || !settled {
 		return branch, func() {}, err
 	}
-	if t = kept.take(key); t == nil {
+	if t = kept.entry(key); !t.mu.TryLock() { // its reader can be waiting for the memory that this one has
 		return branch, func() {}, nil
 	}
 	// If a run was deleted meanwhile, the next reader finds another number, and begins again.

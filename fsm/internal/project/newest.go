@@ -31,6 +31,10 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 	if t == nil {
 		return separate()
 	}
+	if err := t.reserve(ctx); err != nil {
+		kept.giveBack(key, t)
+		return nil, nil, err
+	}
 	deleted, err := rd.deletedRuns(id)
 	if err == nil && t.fold != nil && t.deleted == deleted {
 		if read.CompareCursors(before, t.at) < 0 { // a newer view was read in between
@@ -177,6 +181,9 @@ func (t *threadTranscript) extend(ctx context.Context, s *state.RunRead, to even
 	}
 	if t.at.Offset == to {
 		return nil
+	}
+	if err := reserve(ctx, int64(t.fold.Size())+bytesOf(s, to-t.at.Offset), s); err != nil {
+		return err
 	}
 	err := s.Each(ctx, t.at.Offset, func(r event.Record) bool {
 		t.fold.Apply(r)

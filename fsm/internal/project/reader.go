@@ -86,6 +86,9 @@ func (rd *ProjectionReader) foldOnce(ctx context.Context, id event.RunID, kind p
 // foldRun processes one run's records before offset to, from the nearest checkpoint on. If this is far, it writes new
 // checkpoints.
 func (rd *ProjectionReader) foldRun(ctx context.Context, s *state.RunRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {
+	if err := reserveFold(ctx, kind, to, s); err != nil {
+		return nil, err
+	}
 	fold, from := rd.checkpoints.nearest(s, kind, to)
 	if from == to {
 		return fold, nil

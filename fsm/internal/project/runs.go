@@ -34,6 +34,9 @@ type threadFolder struct {
 
 // foldRuns processes runs one after the other, the last one up to offset to. It starts from the nearest checkpoint.
 func (rd *ProjectionReader) foldRuns(ctx context.Context, runs []*state.RunRead, kind projection.Kind, to event.Offset) (projection.Fold, error) {
+	if err := reserveFold(ctx, kind, to, runs...); err != nil {
+		return nil, err
+	}
 	f := threadFolder{checkpoints: rd.checkpoints, runs: runs}
 	f.addPrefixes(kind)
 	i, from := f.nearest(kind, to)

@@ -1,0 +1,48 @@
+package project
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/internal/memory"
+	"github.com/runlog/runlog/projection"
+)
+
+// reserveFold waits for the memory to fold runs, the last one up to offset to. A fold can be as large as its records.
+func reserveFold(ctx context.Context, kind projection.Kind, to event.Offset, runs ...*state.RunRead) error {
+	if kind == projection.KindState || kind == kindRun { // their sizes have limits
+		return nil
+	}
+	last := len(runs) - 1
+	bytes := bytesOf(runs[last], to)
+	for _, s := range runs[:last] {
+		bytes += bytesOf(s, s.Tail)
+	}
+	return reserve(ctx, bytes, runs[0])
+}
+
+// bytesOf returns the most that a number of a run's records can have.
+func bytesOf(s *state.RunRead, records event.Offset) int64 {
+	return min(int64(s.Bytes), int64(records)*event.MaxResultBytes)
+}
+
+// reserve waits for the memory of a read that begins with the run first. Older runs go to the archive earlier.
+func reserve(ctx context.Context, bytes int64, first *state.RunRead) error {
+	if bytes <= memory.SmallBytes {
+		return nil
+	}
+	archived, err := first.Locate()
+	if err != nil {
+		return err
+	}
+	return memory.Reserve(ctx, memory.Need{Bytes: bytes, Remote: archived})
+}
+
+// reserve waits for the memory of an answer from a kept transcript.
+func (t *threadTranscript) reserve(ctx context.Context) error {
+	if t.fold == nil {
+		return nil
+	}
+	return memory.Reserve(ctx, memory.Need{Bytes: int64(t.fold.Size())})
+}

@@ -1,0 +1,113 @@
+package flow
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// AnswerBudget is the memory of computed answers, from before their folds until their readers have them.
+//
+// Unlike a [Budget], it lets a request change its share. One share at a time can be outside the budget, and goes to the request
+// that has waited longest. So a run of any size can be read, and requests that all need more never wait for each other.
+type AnswerBudget struct {
+	size int64
+
+	mu      sync.Mutex
+	used    int64     // without outside
+	outside *share    // can be nil
+	waiting []*demand // each has a share or a slot of [Folds], which limits their number
+}
+
+// share is the memory of one request.
+type share struct {
+	bytes  int64
+	remote bool // it can wait for the archive
+}
+
+// demand is a request that waits for a larger share.
+type demand struct {
+	of      *share
+	want    share
+	granted chan struct{}
+}
+
+// NewAnswerBudget returns a budget of size bytes.
+func NewAnswerBudget(size int64) *AnswerBudget { return &AnswerBudget{size: size} }
+
+// Bytes returns how many bytes are reserved.
+func (b *AnswerBudget) Bytes() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.outside != nil {
+		return b.used + b.outside.bytes
+	}
+	return b.used
+}
+
+// ceiling returns how full a share may make the budget. So large answers leave room for small ones, and a slow bucket leaves room
+// for the runs on this node.
+func (b *AnswerBudget) ceiling(s share) int64 {
+	switch {
+	case s.remote:
+		return b.size / 2
+	case s.bytes > smallAnswerBytes:
+		return b.size / 4 * 3
+	}
+	return b.size
+}
+
+// try changes a share if that needs no wait. It always succeeds for a smaller one.
+func (b *AnswerBudget) try(s *share, want share) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	defer b.admit()
+	return b.change(s, want)
+}
+
+// await makes a share larger. If ctx ends first, it returns the reason.
+func (b *AnswerBudget) await(ctx context.Context, s *share, want share) error {
+	d := &demand{s, want, make(chan struct{})}
+	b.mu.Lock()
+	b.waiting = append(b.waiting, d)
+	b.admit()
+	b.mu.Unlock()
+	select {
+	case <-d.granted:
+		return nil
+	case <-ctx.Done():
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.waiting = slices.DeleteFunc(b.waiting, func(other *demand) bool { return other == d })
+	return context.Cause(ctx)
+}
+
+// change is try for a caller that holds the lock.
+func (b *AnswerBudget) change(s *share, want share) bool {
+	switch more := want.bytes - s.bytes; {
+	case s == b.outside:
+	case more <= 0 || b.used+more <= b.ceiling(want):
+		b.used += more
+	case b.outside == nil:
+		b.used, b.outside = b.used-s.bytes, s
+	default:
+		return false
+	}
+	*s = want
+	return true
+}
+
+// admit takes the share outside into the budget if it fits now, and grants what it can, in the order of arrival.
+func (b *AnswerBudget) admit() {
+	if s := b.outside; s != nil && b.used+s.bytes <= b.ceiling(*s) {
+		b.used, b.outside = b.used+s.bytes, nil
+	}
+	b.waiting = slices.DeleteFunc(b.waiting, func(d *demand) bool {
+		granted := b.change(d.of, d.want)
+		if granted {
+			close(d.granted)
+		}
+		return granted
+	})
+}

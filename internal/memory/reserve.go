@@ -1,0 +1,30 @@
+package memory
+
+import "context"
+
+// Need describes the data from which a request is about to compute its answer.
+type Need struct {
+	// Bytes is the size of the data. Whoever has the budget adds the copies that an answer needs.
+	Bytes int64
+	// Remote says that the request can wait for another server while it holds the memory.
+	Remote bool
+}
+
+// SmallBytes is how much data a request can use without [Reserve].
+const SmallBytes = 1 << 20
+
+type budgetKey struct{}
+
+// WithBudget returns a context in which [Reserve] calls reserve.
+func WithBudget(ctx context.Context, reserve func(context.Context, Need) error) context.Context {
+	return context.WithValue(ctx, budgetKey{}, reserve)
+}
+
+// Reserve waits until the request of ctx has memory for the data. After an error, the caller must not read them. The needs of one
+// request do not add up: the largest one counts. Without a budget, Reserve does nothing.
+func Reserve(ctx context.Context, need Need) error {
+	if reserve, ok := ctx.Value(budgetKey{}).(func(context.Context, Need) error); ok && need.Bytes > SmallBytes {
+		return reserve(ctx, need)
+	}
+	return nil
+}
