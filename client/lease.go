@@ -141,10 +141,24 @@ func (c *leases) Release(ctx context.Context, run event.RunID, epoch event.Epoch
 // The cluster ends the run itself if the holder has not ended it within the given time (0: at once), or if no lease is
 // live. Refusals: [event.ErrRunEnded], [event.ErrRunNotFound], [event.ErrRunDeleted].
 func (c *leases) Cancel(ctx context.Context, id event.RunID, reason string, within time.Duration) (event.Run, error) {
+	return c.cancel(ctx, id, reason, within, false)
+}
+
+// CancelWithQuestions is Cancel, after which no approval can continue the run's work. If the run has ended with questions, it
+// cancels those that are pending. If the run is open, the questions that it has answered do not open again.
+func (c *leases) CancelWithQuestions(ctx context.Context, id event.RunID, reason string, within time.Duration) (event.Run, error) {
+	if err := c.RequireLevel(ctx, event.LevelChanges, "the cancel of questions"); err != nil {
+		return event.Run{}, fmt.Errorf("cancel run %s: %w", id, err)
+	}
+	return c.cancel(ctx, id, reason, within, true)
+}
+
+func (c *leases) cancel(ctx context.Context, id event.RunID, reason string, within time.Duration, questions bool) (event.Run, error) {
 	body, err := rawjson.Marshal(struct {
-		Reason   string `json:"reason,omitempty"`
-		WithinMs int64  `json:"withinMs"`
-	}{reason, within.Milliseconds()})
+		Reason    string `json:"reason,omitempty"`
+		WithinMs  int64  `json:"withinMs"`
+		Questions bool   `json:"questions,omitempty"`
+	}{reason, within.Milliseconds(), questions})
 	if err != nil {
 		return event.Run{}, fmt.Errorf("cancel run %s: %w", id, err)
 	}

@@ -712,6 +712,11 @@ paths:
               properties:
                 reason: {type: string, maxLength: 1024}
                 withinMs: {$ref: "#/components/schemas/Number"}
+                questions:
+                  type: boolean
+                  description: >-
+                    If the run has ended with questions, cancel those that are pending. If it is open, the questions that it has
+                    answered do not open again. Needs level 12.
       responses:
         "202":
           description: The request is recorded.
@@ -727,7 +732,8 @@ paths:
       tags: [takeover]
       summary: Get ready runs, each with a new lease.
       description: >-
-        The tenant with the fewest runs of the agent on hosts comes first. Within a tenant, the priority decides, and then the age.
+        The tenant with the fewest runs of the agent on hosts comes first, and among equals the one that was served longest ago.
+        Within a tenant, the priority decides, and then the age.
         A repetition with the same Idempotency-Key gets the same runs. While a claim waits, and
         for leaseMs after it, the takeover windows of the runs that match it do not count.
         The answer comes as soon as one run is ready, and can be empty before waitMs is over. A claim sees every run

@@ -75,6 +75,7 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 	return rapid.SampledFrom([]Command{
 		AcquireLease{Run: run, Holder: "h", LeaseMs: 1500, IfEpoch: &e, Steal: true, Key: HashKey("lease", "k")},
 		AcquireLease{Run: run, Holder: "h"}, ReviveLease{run, e, 0}, ReviveLease{run, e, 60_000}, ReleaseLease{run, e, nil}, ReleaseLease{run, e, ptr(int64(0))},
+		CancelWithQuestions{run, "reason", 10000},
 		LapseLease{run, e, n}, ExpireRun{run, e, n, 7}, CancelRun{run, "reason", 10000}, EnforceCancel{run, e, n, 8},
 		SetMember{ClusterMember{"n", "d", "h", false}}, DropMember{"n"}, RaiseLevel{7}, Refound{"c"}, SetClock{int64(n)},
 		AcquireLock{"l", "h", 2000, IdempotencyKey{3}}, ReleaseLock{"l", e}, LapseLock{"l", e},
@@ -153,6 +154,8 @@ func TestEntryGolden(t *testing.T) {
 		"fail_given_back": FailGivenBack{"r1", 3, 300, 4096},
 
 		"conditional": &Conditional{Condition{Stream: "s", Tail: ptr(Offset(3)), Exists: true, Versions: []StreamVersion{{"g", 3, true}}}, DeleteStream{"s"}},
+
+		"cancel_with_questions": CancelWithQuestions{"r1", "user", 10000},
 
 		"time_out": TimeOut{"r1"},
 		"create_ending_run": CreateRun{Run: "r2", Thread: "t1", Parent: "r1", Metadata: []byte(`{}`), Retry: true, SentAt: 9, TimeoutMs: 5000, DeferOn: 4, Force: true,

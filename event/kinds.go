@@ -114,6 +114,8 @@ const (
 	KindFailGivenBack Kind = 161
 
 	KindConditional Kind = 170
+
+	KindCancelWithQuestions Kind = 190
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -154,6 +156,8 @@ var kinds = [...]kind{
 	KindExpireRun:     {name: "ExpireRun", level: LevelRuns, decode: decodeExpireRun, cost: closingCost},
 	KindCancelRun:     {name: "CancelRun", level: LevelRuns, decode: decodeCancelRun, cost: cancelCost, repeatable: always},
 	KindEnforceCancel: {name: "EnforceCancel", level: LevelRuns, decode: decodeEnforceCancel, cost: closingCost},
+
+	KindCancelWithQuestions: {name: "CancelWithQuestions", level: LevelChanges, decode: decodeCancelWithQuestions, cost: cancelCost, repeatable: always},
 
 	KindAcquireLock: {name: "AcquireLock", level: LevelRuns, decode: decodeAcquireLock, repeatable: keyedLock},
 	KindReleaseLock: {name: "ReleaseLock", level: LevelRuns, decode: decodeReleaseLock, repeatable: always},

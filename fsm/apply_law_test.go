@@ -165,7 +165,7 @@ func TestWorkloadHasEveryKind(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		missing := event.Kinds()
-		for seed := uint64(0); seed < 100 && len(missing) > 0; seed++ {
+		for seed := uint64(0); seed < 400 && len(missing) > 0; seed++ {
 			l := newLeader(t, seed)
 			for c := range l.lead([]event.Level{event.LevelCurrent}, slices.Repeat([]uint64{1}, 300)) {
 				for i, command := range c.entry.Commands {

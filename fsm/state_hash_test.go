@@ -209,6 +209,8 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.DeleteRun{Run: "g"},
 		event.Refound{ClusterID: "restored"},
 		event.LeaderStart{Term: 2})
+	add(batch(t, "asker", started, `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`),
+		event.CancelWithQuestions{Run: "asker"})
 	return steps
 }
 

@@ -52,7 +52,7 @@ func (p *proposal) settle(ctx context.Context, r event.Result) (event.Result, er
 		if r.Refusal != nil { // perhaps because of the first attempt
 			return event.Result{}, p.giveUp(r.Refusal)
 		}
-	case event.CancelRun:
+	case event.CancelRun, event.CancelWithQuestions:
 		if errors.Is(r.Refusal, event.ErrRunEnded) {
 			return event.Result{}, p.giveUp(r.Refusal) // perhaps because of this same cancel
 		}

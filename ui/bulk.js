@@ -1,12 +1,12 @@
 // Cancels or retries all runs of a filter: it counts them, asks, and shows the progress.
 import { html, nothing } from "./vendor/lit-html/lit-html.js";
-import { isUpgraded, mayAnywhere } from "./node/caller.js";
+import { cancelsQuestions, isUpgraded, mayAnywhere } from "./node/caller.js";
 import { get, isOfArchive, isTemporary, Problem, runPath, send, withCursor } from "./node/request.js";
 import { count, number } from "./text/words.js";
 
 /** @import { Frame, Run } from "./types.d.ts" */
 
-/** @typedef {Pick<Run, "runId" | "startedAt" | "wait" | "callerRunId" | "deferOn" | "retryOf">} Listed */
+/** @typedef {Pick<Run, "runId" | "pendingInterrupts" | "startedAt" | "wait" | "callerRunId" | "deferOn" | "retryOf">} Listed */
 
 /**
  * @typedef {object} Action
@@ -14,9 +14,10 @@ import { count, number } from "./text/words.js";
  * @property {string} done the word for a run that it has changed
  * @property {string} needless the words for a run that did not need it
  * @property {string} effect
+ * @property {boolean} [leavesQuestions] unless the reader includes them
  * @property {string[]} statuses of the runs that it can change
  * @property {(runs: Listed[], query: URLSearchParams) => Listed[][]} rounds chooses among the runs. A round ends before the next begins
- * @property {(runId: string) => Promise<boolean>} send reports whether it has changed the run. It can be repeated
+ * @property {(runId: string, questions: boolean) => Promise<boolean>} send reports whether it has changed the run. It can be repeated
  */
 
 /** A browser has six connections to a node, and the list needs two. */
@@ -33,7 +34,7 @@ async function request(runId, what, body) {
 
 /** @type {Action[]} */
 const actions = [{
-  verb: "Cancel", done: "cancelled", needless: "had ended", statuses: ["running"],
+  verb: "Cancel", done: "cancelled", needless: "had ended", statuses: ["running"], leavesQuestions: true,
   effect: "Waiting runs end at once, and hosts are asked to end theirs. A cancel also reaches the children of a run. Deferred children still run, because they clean up.",
   rounds(runs) {
     // The end of one run must start no work in another: it could free a thread or a place, or fail the call of its caller.
@@ -41,7 +42,7 @@ const actions = [{
     const roundOf = (/** @type {Listed} */ r) => ids.has(r.callerRunId ?? "") ? 3 : !r.wait ? 2 : r.wait.for === "thread" ? 0 : 1;
     return [0, 1, 2, 3].map((round) => chosen.filter((r) => roundOf(r) === round));
   },
-  send: (runId) => request(runId, "cancel", { reason: "cancelled on the web page" }).then(() => true, (e) => {
+  send: (runId, questions) => request(runId, "cancel", { reason: "cancelled on the web page", questions: questions || undefined }).then(() => true, (e) => {
     if (e instanceof Problem && ["run_ended", "run_deleted", "run_not_found"].includes(e.code ?? "")) return false;
     throw e;
   }),
@@ -70,35 +71,66 @@ class Batch {
   /** Whether the last request got no answer. */
   stalled = false;
   stopped = false;
+  /** How many questions of the filter the action leaves open, if that is known. @type {number | undefined} */
+  questions = 0;
+  withQuestions = false;
+  /** @type {Listed[]} */
+  #runs = [];
+  /** The runs that have asked those questions. @type {Listed[]} */
+  #askers = [];
   /** @type {Listed[][]} */
   #rounds = [];
 
-  /** @param {Action} action @param {() => void} changed */
-  constructor(action, changed) {
+  /** @param {Action} action @param {URLSearchParams} query @param {() => void} changed */
+  constructor(action, query, changed) {
     this.action = action;
+    this.query = query;
     this.changed = changed;
   }
 
-  /** @param {URLSearchParams} query */
-  async select(query) {
-    /** @type {Listed[]} */
-    const runs = [];
-    for (const status of statusesOf(this.action, query)) {
-      /** @type {string | undefined} */
-      let path = `/v1/runs?${new URLSearchParams({ ...Object.fromEntries(query), status, limit: "1000", consistency: "linearizable" })}`;
-      while (path && !this.stopped) {
-        /** @type {{runs: Run[], nextCursor?: string}} */
-        const page = await get(path);
-        for (const { runId, startedAt, wait, callerRunId, deferOn, retryOf } of page.runs) runs.push({ runId, startedAt, wait, callerRunId, deferOn, retryOf });
-        path = withCursor(path, page.nextCursor);
-        this.total = runs.length;
+  async select() {
+    for (const status of statusesOf(this.action, this.query)) {
+      for await (const page of this.#pages(status)) {
+        this.total = this.#runs.push(...page);
         this.changed();
       }
     }
-    this.#rounds = this.action.rounds(runs, query);
-    this.total = this.#rounds.flat().length;
+    await this.#countQuestions();
     this.phase = "asking";
+    this.includeQuestions(false);
+  }
+
+  /** @param {boolean} included */
+  includeQuestions(included) {
+    this.withQuestions = included;
+    this.#rounds = this.action.rounds(included ? [...this.#askers, ...this.#runs] : this.#runs, this.query);
+    this.total = this.#rounds.flat().length;
     this.changed();
+  }
+
+  /** @param {string} status @returns {AsyncGenerator<Listed[]>} */
+  async* #pages(status) {
+    /** @type {string | undefined} */
+    let path = `/v1/runs?${new URLSearchParams({ ...Object.fromEntries(this.query), status, limit: "1000", consistency: "linearizable" })}`;
+    while (path && !this.stopped) {
+      /** @type {{runs: Run[], nextCursor?: string}} */
+      const page = await get(path);
+      yield page.runs.map(({ runId, startedAt, wait, callerRunId, deferOn, retryOf, pendingInterrupts }) => ({ runId, startedAt, wait, callerRunId, deferOn, retryOf, pendingInterrupts }));
+      path = withCursor(path, page.nextCursor);
+    }
+  }
+
+  /** It leaves out the children of the selected runs, because the cancel of a caller closes their questions. */
+  async #countQuestions() {
+    if (!this.action.leavesQuestions || this.query.has("wait")) return;
+    const askers = [], selected = new Set(this.#runs.map((r) => r.runId));
+    try {
+      for await (const page of this.#pages("waiting")) askers.push(...page.filter((r) => r.pendingInterrupts && !r.deferOn && !selected.has(r.callerRunId ?? "")));
+      this.questions = this.stopped ? undefined : askers.reduce((sum, r) => sum + (r.pendingInterrupts ?? 0), 0);
+    } catch {
+      this.questions = undefined; // the reader can still cancel the open runs
+    }
+    this.#askers = askers;
   }
 
   async work() {
@@ -111,6 +143,7 @@ class Batch {
         for (const { runId } of left) await this.#change(runId);
       }));
     }
+    await this.#countQuestions();
     this.phase = "over";
     this.changed();
   }
@@ -119,7 +152,7 @@ class Batch {
   async #change(runId) {
     while (!this.stopped) {
       try {
-        this[await this.action.send(runId) ? "done" : "needless"]++;
+        this[await this.action.send(runId, this.withQuestions) ? "done" : "needless"]++;
         this.stalled = false;
       } catch (e) {
         this.stalled = isTemporary(e) && !isOfArchive(e) && /** @type {Problem} */ (e).code !== "queue_full";
@@ -151,8 +184,8 @@ export class Bulk {
 
   /** @param {Action} action @param {URLSearchParams} query */
   #begin(action, query) {
-    const batch = this.#batch = new Batch(action, this.frame.draw);
-    batch.select(query).catch((e) => {
+    const batch = this.#batch = new Batch(action, query, this.frame.draw);
+    batch.select().catch((e) => {
       if (this.#batch === batch) this.#close();
       this.frame.fail(e);
     });
@@ -189,18 +222,33 @@ export class Bulk {
 }
 
 /** @param {Batch} batch */
-function question({ phase, action, total }) {
-  const title = phase === "counting" ? `Counting… ${count(total, "run")} so far` : total > 0 ? `${action.verb} ${count(total, "run")}?` : `No run of this filter can be ${action.done}`;
-  return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>`;
+function question(batch) {
+  const { phase, action, total } = batch;
+  const title = phase === "counting" ? `Counting… ${count(total, "run")} so far` : total > 0 ? `${action.verb} ${count(total, "run")}?` : batch.questions ? "No run of this filter is open" : `No run of this filter can be ${action.done}`;
+  return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>${phase === "asking" && action.leavesQuestions ? questionsChoice(batch) : nothing}`;
 }
 
 /** @param {Batch} batch */
-function progress({ phase, action, total, done, needless, refused, stalled }) {
+function questionsChoice(batch) {
+  const include = (/** @type {Event} */ e) => batch.includeQuestions(/** @type {HTMLInputElement} */ (e.target).checked);
+  return html`${cancelsQuestions() ? html`<p><label><input type="checkbox" @change=${include}> Cancel open questions, too</label></p>` : nothing}
+    ${batch.withQuestions ? nothing : openQuestions(batch.questions)}`;
+}
+
+/** @param {number | undefined} n */
+function openQuestions(n) {
+  const fact = n === undefined ? "Questions can still be open" : `${count(n, "question")} ${n === 1 ? "stays" : "stay"} open`;
+  return n === 0 ? nothing : html`<p class="warn" role="status">${fact}. A later approval continues the work.</p>`;
+}
+
+/** @param {Batch} batch */
+function progress({ phase, action, total, done, needless, refused, stalled, questions }) {
   const decided = done + needless + refused.length;
   const parts = [`${number(done)} ${action.done}`, needless > 0 && `${number(needless)} ${action.needless}`, refused.length > 0 && `${number(refused.length)} refused`];
   return html`<h2 id="bulk-title" aria-live="polite">${phase === "working" ? "Keep this page open" : decided < total ? "Stopped" : "Done"}</h2>
     <progress aria-label="Progress" max=${total} value=${decided}></progress>
     <p>${number(decided)} of ${count(total, "run")}: ${parts.filter(Boolean).join(", ")}.</p>
+    ${phase === "over" ? openQuestions(questions) : nothing}
     ${stalled && phase === "working" ? html`<p class="warn" role="alert">The node does not answer at the moment. The page tries again.</p>` : nothing}
     ${refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${refused.slice(0, mostRefusals).map(({ runId, why }) => html`<li><a href="/ui/runs/${encodeURIComponent(runId)}" target="_blank">${runId}</a>: ${why}</li>`)}</ul>`}`;
 }

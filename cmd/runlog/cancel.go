@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"reflect"
 	"slices"
 	"sync"
@@ -30,8 +31,9 @@ type cancelCmd struct {
 	Wait   event.WaitReason `help:"Only runs without a host that wait for this: thread, time, message, calls, caller, pause, limit or host." enum:",thread,time,message,calls,caller,pause,limit,host" default:"" env:"-" file:"-" placeholder:"REASON"`
 	Caller event.RunID      `type:"word" help:"Only the children of this run." env:"-" file:"-" placeholder:"RUN"`
 	cli.Selection
-	Deferred bool   `help:"Also cancel deferred children. The filters skip them, because they clean up after their callers." env:"-" file:"-"`
-	Output   string `short:"o" enum:"text,json" default:"text" help:"text or json."`
+	Deferred  bool   `help:"Also cancel deferred children. The filters skip them, because they clean up after their callers." env:"-" file:"-"`
+	Questions bool   `help:"Also cancel the pending questions of runs, so that no later approval continues their work." env:"-" file:"-"`
+	Output    string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // cancelled is what has become of one run of a filter.
@@ -40,6 +42,8 @@ type cancelled struct {
 	// Outcome is "cancelled", "ended", "refused" or "selected".
 	Outcome string `json:"outcome"`
 	Detail  string `json:"detail,omitempty"`
+	// Questions says that the run had ended, and that its questions are cancelled.
+	Questions bool `json:"questions,omitempty"`
 }
 
 // AfterApply refuses an empty filter, such as a variable that is not set. It would select more runs. The parser calls it.
@@ -74,12 +78,19 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 
 // cancelNamed cancels one run, and says who will end it.
 func (c *cancelCmd) cancelNamed(ctx context.Context, cl *client.Client, t *cli.Terminal) error {
-	run, err := cl.Cancel(ctx, c.RunID, c.Reason, c.Within)
+	run, err := c.send(ctx, cl, c.RunID)
+	if errors.Is(err, event.ErrRunEnded) {
+		if ended, readErr := cl.Run(ctx, c.RunID, client.View{}); readErr == nil && pendingQuestions(&ended) > 0 {
+			return fmt.Errorf("%w. It has %s, which --questions cancels", err, cli.Plural(uint64(pendingQuestions(&ended)), "open question"))
+		}
+	}
 	switch {
 	case err != nil:
 		return err
 	case c.Output == "json":
 		return cli.PrintJSONLine(t.Out, run)
+	case run.Status == event.StatusWaiting:
+		fmt.Fprintln(t.Out, "the questions of the run are cancelled")
 	case run.Skipped:
 		fmt.Fprintln(t.Out, "cancel requested; the run has left the queue of its thread")
 	case !run.Ended && run.Lease != nil && run.Lease.State == event.LeaseStateHeld && c.Within > 0:
@@ -89,6 +100,15 @@ func (c *cancelCmd) cancelNamed(ctx context.Context, cl *client.Client, t *cli.T
 	}
 	return nil
 }
+
+func (c *cancelCmd) send(ctx context.Context, cl *client.Client, id event.RunID) (event.Run, error) {
+	if c.Questions {
+		return cl.CancelWithQuestions(ctx, id, c.Reason, c.Within)
+	}
+	return cl.Cancel(ctx, id, c.Reason, c.Within)
+}
+
+func (c *cancelCmd) spares(run *event.Run) bool { return run.DeferOn != 0 && !c.Deferred }
 
 func (c *cancelCmd) query() event.RunQuery {
 	q := c.Query()
@@ -126,26 +146,35 @@ func (c *cancelCmd) cancelSelected(ctx context.Context, cl *client.Client, t *cl
 	if !c.DryRun {
 		fmt.Fprintf(t.Err, "%s: %d cancelled, %d had ended, %d refused.\n", cli.Plural(uint64(len(runs)), "run"), counts["cancelled"], counts["ended"], counts["refused"])
 	}
+	if !c.DryRun || !c.Questions {
+		c.reportQuestions(ctx, cl, t, slices.DeleteFunc(runs, func(r event.Run) bool { return r.Wait != nil || r.CallerRunID != "" }))
+	}
 	if counts["refused"] > 0 {
 		return cli.ErrReported
 	}
 	return nil
 }
 
-// selectRuns returns the open runs that the filters select and the user confirms, the newest first.
+// selectRuns returns the runs that the filters select and the user confirms, the newest first.
 func (c *cancelCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Terminal) ([]event.Run, error) {
 	q := c.query()
 	q.Status, q.Limit = event.StatusRunning, event.MaxRunLimit
 	var runs []event.Run
 	var spared uint64
-	for run, err := range cl.Runs(ctx, q) {
-		switch {
-		case err != nil:
-			return nil, err
-		case run.DeferOn != 0 && !c.Deferred:
-			spared++
-		default:
-			runs = append(runs, event.Run{RunID: run.RunID, CallerRunID: run.CallerRunID, Wait: run.Wait})
+	lists := []iter.Seq2[event.Run, error]{cl.Runs(ctx, q)}
+	if c.Questions {
+		lists = append(lists, askers(ctx, cl, q))
+	}
+	for _, list := range lists {
+		for run, err := range list {
+			switch {
+			case err != nil:
+				return nil, err
+			case c.spares(&run):
+				spared++
+			default:
+				runs = append(runs, event.Run{RunID: run.RunID, ThreadID: run.ThreadID, CallerRunID: run.CallerRunID, Wait: run.Wait})
+			}
 		}
 	}
 	if spared > 0 {
@@ -184,7 +213,7 @@ func (c *cancelCmd) cancel(ctx context.Context, cl *client.Client, id event.RunI
 	if c.DryRun {
 		return cancelled{RunID: id, Outcome: "selected"}, nil
 	}
-	_, err := cl.Cancel(ctx, id, c.Reason, c.Within)
+	run, err := c.send(ctx, cl, id)
 	if refusal, ok := errors.AsType[event.Refusal](err); ok {
 		if slices.Contains([]string{"run_ended", "run_deleted", "run_not_found"}, refusal.Code()) {
 			return cancelled{RunID: id, Outcome: "ended"}, nil
@@ -194,7 +223,7 @@ func (c *cancelCmd) cancel(ctx context.Context, cl *client.Client, id event.RunI
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == "forbidden" {
 		return cancelled{RunID: id, Outcome: "refused", Detail: p.Error()}, nil
 	}
-	return cancelled{RunID: id, Outcome: "cancelled"}, err
+	return cancelled{RunID: id, Outcome: "cancelled", Questions: run.Status == event.StatusWaiting}, err
 }
 
 func (c *cancelCmd) print(t *cli.Terminal, r cancelled) error {
@@ -204,7 +233,11 @@ func (c *cancelCmd) print(t *cli.Terminal, r cancelled) error {
 	line := string(r.RunID)
 	switch r.Outcome {
 	case "cancelled":
-		line += ": cancel requested"
+		if r.Questions {
+			line += ": questions cancelled"
+		} else {
+			line += ": cancel requested"
+		}
 	case "ended":
 		line += ": had ended"
 	case "refused":

@@ -171,6 +171,30 @@ test("the list cancels all runs of its filter, and repeats a request that fails"
   assert.deepEqual(errors, []);
 });
 
+test("a cancel of the list says how many questions stay open, and can cancel them", async () => {
+  for (const [id, agent] of [["bill-1", "billing"], ["bill-2", "billing"], ["offer", "sales"]]) {
+    await ask(id, "Pay it", { agent, threadId: id });
+    await post(`/v1/runs/${id}/events`, [{ type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [{ id: "pay", reason: "approval" }] } }]);
+  }
+  await ask("bill-3", "Pay it", { agent: "billing" });
+  const { page, errors } = await open("/ui/?agent=billing"), dialog = page.getByRole("dialog");
+  await page.getByRole("button", { name: "Cancel all…" }).click();
+  await dialog.getByText("2 questions stay open.").waitFor();
+  await accessible(page);
+  await dialog.getByRole("button", { name: "Cancel 1 run" }).click();
+  await dialog.getByRole("heading", { name: "Done" }).waitFor();
+  await dialog.getByText("2 questions stay open.").waitFor();
+  await dialog.getByRole("button", { name: "Close" }).click();
+  await page.getByRole("button", { name: "Cancel all…" }).click();
+  await dialog.getByLabel("Cancel open questions, too").check();
+  await dialog.getByRole("button", { name: "Cancel 2 runs" }).click();
+  await dialog.getByRole("heading", { name: "Done" }).waitFor();
+  assert.equal(await dialog.getByRole("status").count(), 0);
+  const { interrupts } = await api("/v1/interrupts?status=cancelled&consistency=linearizable");
+  assert.deepEqual(interrupts.map((/** @type {any} */ i) => i.runId), ["bill-2", "bill-1"]);
+  assert.deepEqual(errors, []);
+});
+
 test("the list retries all runs of its filter, and names those that the cluster refuses", async () => {
   for (const id of ["job-1", "job-2", "job-3"]) {
     const run = await Writer.create(id, { threadId: id });

@@ -16,6 +16,7 @@ import { defers } from "./endings/defers.js";
 import { errors, playCauses } from "./endings/errors.js";
 import { habits, meetings, playHabit } from "./endings/habits.js";
 import { limits } from "./endings/limits.js";
+import { questions } from "./endings/questions.js";
 import { timeouts } from "./endings/timeouts.js";
 import { generate, playGenerated } from "./generated.js";
 import { allLanguages, buildHosts } from "./hosts.js";
@@ -180,7 +181,7 @@ describe("steps", { concurrency: true }, () => {
   group("deploys with long waits", 72, inPairs(slowDeploys));
   group("hosts with old code", 6, inEachLanguage({ rollouts }));
   group("a kill after a write", STEPS_WAITS === "all" ? 4 : 12, inPairs(cutsOf, cutPairs));
-  group("claims", 36, inEachLanguage({ servings, reports, claimedRetries, sleeps, timeouts, inboxes, retries, calls, errors, continuing, defers, cancels, limits }));
+  group("claims", 36, inEachLanguage({ servings, reports, claimedRetries, sleeps, timeouts, inboxes, retries, calls, errors, continuing, defers, cancels, questions, limits }));
   group("habits", 24, habitCells());
   group("generated programs", 30, generate(Number(STEPS_SEEDS)).map((it) => [`seed ${it.seed}`, (stage) => playGenerated(stage, it, languages)]));
 });

@@ -49,6 +49,8 @@ func (c *Caller) Command(ctx context.Context, cmd event.Command) (event.Command,
 		return cmd, c.Thread(event.MayCreate, cmd.Thread)
 	case event.DeleteThread:
 		return cmd, c.Thread(event.MayDelete, cmd.Thread)
+	case event.CancelWithQuestions:
+		return cmd, c.Run(ctx, event.MayCreate, cmd.Run)
 	case event.CancelRun:
 		return cmd, c.Run(ctx, event.MayCreate, cmd.Run)
 	case event.AcquireLease:

@@ -46,6 +46,10 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	if n := o.Number("withinMs", 0, maxWithinMs); n != nil {
 		cmd.WithinMs = *n
 	}
+	var write event.Command = cmd
+	if o.Flag("questions", false) {
+		write = event.CancelWithQuestions(cmd)
+	}
 	if o.Err != nil {
 		return o.Err
 	}
@@ -53,13 +57,13 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	if err := api.checkCleanup(c.Request.Context(), id); err != nil {
 		return err
 	}
-	res, err := api.log.Write(c, cmd)
+	res, err := api.log.Write(c, write)
 	if err != nil {
 		return err
 	}
 	run, err := api.replica.Written(c.Request.Context(), res)
 	if err != nil {
-		return err // the run had ended before, so nothing has changed
+		run = res.Run // the questions of an archived run are cancelled, also if its last event cannot be read
 	}
 	api.leases.Show(run)
 	return response.Value(c, http.StatusAccepted, run)

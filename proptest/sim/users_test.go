@@ -143,6 +143,9 @@ func (s *simulation) follow(r *run, job *program.Job) {
 		s.locked(func() { status, isChild = r.status(), r.isChild() })
 		failed := status == event.StatusFailed
 		switch {
+		case status == event.StatusWaiting && !isChild && roll(s.seed, "withdraw", job.Label).chance(0.1):
+			s.withdraw(d, r, job)
+			return
 		case status == event.StatusWaiting, answers > 0 && (status == event.StatusCancelled || failed && answers < 3 && d.chance(0.5)):
 			r, answers = s.approve(d, r.thread, job, answers > 0), answers+1
 		case failed && !isChild && tries < 4:
@@ -180,6 +183,16 @@ func (s *simulation) approve(d dice, thread event.ThreadID, job *program.Job, ag
 		})
 	}
 	return r
+}
+
+// withdraw cancels the question of a run. Then somebody approves it.
+func (s *simulation) withdraw(d dice, asker *run, job *program.Job) {
+	s.note(asker.thread, fmt.Sprintf("the user cancels the question of %s", asker.id), nil)
+	_, err := s.client.CancelWithQuestions(s.ctx, asker.id, "", time.Second)
+	s.expect(asker.thread, err, event.ErrRunEnded)
+	if r := s.approve(d, asker.thread, job, false); r != nil && err == nil {
+		s.locked(func() { s.breaks("a cancelled question takes no answer", asker.thread, "%s is accepted", r.id) })
+	}
 }
 
 // repair usually ends the outages of a job that a step has met.

@@ -8,8 +8,7 @@ import { get } from "./request.js";
 const upgradedLevel = 9;
 /** The first level with the settings of agents, and with schedules. */
 export const jobsLevel = 11;
-
-/** The level of a cluster that has the filter threadPrefix. */
+/** The first level with the filter threadPrefix, and with cancels of questions. */
 export const changesLevel = 12;
 
 /** @type {Caller} */
@@ -36,6 +35,9 @@ export const hasJobs = () => (caller.level ?? 0) >= jobsLevel;
 
 /** Reports whether all nodes can select runs by the beginning of their thread's id. */
 export const hasThreadPrefix = () => (caller.level ?? 0) >= changesLevel;
+
+/** Reports whether all nodes can cancel the questions of a run. */
+export const cancelsQuestions = () => (caller.level ?? 0) >= changesLevel;
 
 /** Says that a part of the page needs newer nodes. @param {string} what */
 export const needsUpgrade = (what, level = upgradedLevel) => `${what} needs a cluster of level ${level}. Upgrade all nodes.`;

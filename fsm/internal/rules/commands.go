@@ -47,6 +47,8 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return expireRun(tx, &c)
 	case event.CancelRun:
 		return cancelRun(tx, &c)
+	case event.CancelWithQuestions:
+		return cancelWithQuestions(tx, &c)
 	case event.EnforceCancel:
 		return enforceCancel(tx, &c)
 	case event.TimeOut:

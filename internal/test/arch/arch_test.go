@@ -62,7 +62,7 @@ var parts = map[string][]string{
 	"fsm/internal/state":       {"event", "fsm/badgerdb", "fsm/stored"},
 	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
 	"fsm/internal/read":        {"event", "projection", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable"},
-	"fsm/internal/project":     {"event", "projection", "projection/earlier", "fsm/stored", "fsm/internal/read", "fsm/internal/state"},
+	"fsm/internal/project":     {"event", "projection", "projection/earlier", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
 	"fsm/internal/search":      {"event", "projection", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state"},
 	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/state"},
 
@@ -90,11 +90,11 @@ var parts = map[string][]string{
 
 	"secure/pki": {"event", "secure", "internal/durable"},
 
-	"gateway/attachment": {"event", "event/scan", "gateway/request"},
+	"gateway/attachment": {"event", "event/scan", "gateway/request", "internal/memory"},
 	"gateway/known":      {},
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
-	"gateway/flow":     {"gateway/response", "internal/detour", "internal/socket", "internal/sse"},
+	"gateway/flow":     {"gateway/response", "internal/detour", "internal/memory", "internal/socket", "internal/sse"},
 	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow", "internal/detour", "internal/socket"},
 	"gateway/access":   {"event", "event/scan", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},

@@ -104,6 +104,12 @@ func retry(w *Workload) {
 }
 
 func cancel(w *Workload) {
+	if w.has(event.LevelChanges) && w.oneIn(3) {
+		if r, ok := w.run(exists); ok {
+			w.send(event.CancelWithQuestions{Run: r.RunID, WithinMs: 700})
+		}
+		return
+	}
 	if r, ok := w.run(open); ok {
 		w.send(event.CancelRun{Run: r.RunID, WithinMs: of[int64](w, 0, 700)})
 	}

@@ -1,0 +1,64 @@
+package rules
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// cancelWithQuestions starts no run, so no agent can mistake the cancel for an answer.
+func cancelWithQuestions(tx *transaction, c *event.CancelWithQuestions) (event.Result, error) {
+	r, refusal, err := existingRun(tx, c.Run)
+	if refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
+	}
+	switch closed, err := closeForGood(tx, r); {
+	case err != nil:
+		return event.Result{}, err
+	case !r.Ended() || !closed:
+		return cancelRun(tx, (*event.CancelRun)(c))
+	case r.Asks(): // its caller must not wait for an answer that cannot come
+		if err := closeQuestions(tx, r, event.StopCaller); err != nil {
+			return event.Result{}, err
+		}
+	}
+	tx.touchRun(r)
+	if err := stopCalls(tx, r.Thread, r.Work(), event.StopCaller, c.WithinMs); err != nil {
+		return event.Result{}, err
+	}
+	if r, err = tx.state.RunOf(r.SID); err != nil {
+		return event.Result{}, err
+	}
+	return event.Result{Run: r.View()}, nil
+}
+
+// closeForGood cancels the pending questions of an ended run, or lets the answers of an open one stay. It reports whether there
+// were any.
+func closeForGood(tx *transaction, r *stored.Run) (closed bool, err error) {
+	head, err := tx.state.FindThread(r.Thread)
+	if err != nil {
+		return false, err
+	}
+	all, err := tx.state.InterruptsOf(&head, r.Thread)
+	if err != nil {
+		return false, err
+	}
+	for _, id := range stored.SortedKeys(all) {
+		i := *all[id]
+		switch {
+		case i.AskedBy == r.SID && state.StatusAt(&i, tx.clock().TimeOfDay()) == event.InterruptPending:
+			i.Status = event.InterruptCancelled
+		case i.Answered == r.SID && !r.Ended():
+			i.Stays = true
+		default:
+			continue
+		}
+		t, err := writableThread(tx, r.Thread)
+		if err != nil {
+			return false, err
+		}
+		setInterrupt(tx, t, r.Thread, all, i)
+		closed = true
+	}
+	return closed, nil
+}
