@@ -307,6 +307,18 @@ describe("a chat", () => {
   }
 });
 
+it("a watched chat goes on when the cluster no longer has its cursor", async () => {
+  let refusals = 1;
+  const client = runlog(cluster.urls, {
+    fetch: async (url, init) => (/threads.*events\?after/.test(String(url)) && refusals-- > 0 ? refusal(416, "offset_out_of_range") : fetch(url, init)),
+  });
+  serve("restored", { model: inTurn(text("one")) });
+  const chat = tab("restored", { client });
+  await until("another request for the events", () => refusals < 0);
+  await tab("restored", { watched: false }).sendMessage({ text: "Hi" });
+  await shows(chat, "Hi|one");
+});
+
 describe("setMessages", () => {
   const message = (/** @type {string} */ role, /** @type {string} */ text) => ({ id: text, role, parts: [{ type: "text", text }] });
   const reworded = (/** @type {any} */ own, /** @type {string} */ text) => ({ ...own, parts: own.parts.map((/** @type {any} */ part) => (part.type === "text" ? { ...part, text } : part)) });

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { isDeepStrictEqual, promisify } from "node:util";
 import { runlog } from "../index.js";
+import { fromUIMessages } from "../src/ai-sdk/from-ui.js";
 import { toUIMessages } from "../src/ai-sdk/ui-messages.js";
 import { blocksOf, firstBlock, repository } from "./manual.js";
 import { kill, startCluster, until } from "./stage.js";
@@ -108,4 +109,5 @@ it("an imported chat reaches no host, and keeps its messages", async () => {
   assert.deepEqual(served, ["before", "after"]);
   const messages = toUIMessages(await log.history("acme:old-chat"));
   assert.deepEqual(messages.map(({ id, parts }) => [id, parts.at(-1).text]), [["q1", "Refund my order."], ["a1", "Done."]]);
+  assert.throws(() => fromUIMessages([{ id: "q", role: "user", content: "Hi" }]), /message 0 .* parts/);
 });

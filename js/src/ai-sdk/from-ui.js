@@ -10,7 +10,12 @@ import { marked, outputMetadata } from "./marks.js";
 export const fromUIMessage = (message) => (message.role === "assistant" ? fromAnswer(message) : [fromQuestion(message)]);
 
 /** @param {readonly any[]} messages */
-export const fromUIMessages = (messages) => messages.flatMap((message) => fromUIMessage(message));
+export const fromUIMessages = (messages) => messages.flatMap((message, index) => {
+  if (!Array.isArray(message?.parts) || typeof message.id !== "string" || message.parts.some((/** @type {any} */ part) => part.toolInvocation)) {
+    throw new TypeError(`runlog: message ${index} of fromUIMessages needs an id, and parts in the form of the AI SDK 5 or later`);
+  }
+  return fromUIMessage(message);
+});
 
 /** @param {any} message of a user, or a system message */
 export function fromQuestion({ id, role, parts, metadata }) {

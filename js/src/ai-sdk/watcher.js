@@ -1,3 +1,4 @@
+import { hasCode } from "../error.js";
 import { copiesOf } from "../cluster/copies.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
@@ -70,8 +71,18 @@ export class Watcher {
   /** @param {string} after */
   async #follow(after) {
     const { query } = copiesOf(this.#nodes); // only the types of the events matter here
-    for await (const { event } of follow(this.#nodes, this.#conversation.threadId, { after, signal: this.#stop.signal, query })) {
-      if (event.type.startsWith("RUN_") || (event.type === "CUSTOM" && event.name === "runlog.queued")) void this.refresh();
+    for (;;) {
+      try {
+        for await (const { event } of follow(this.#nodes, this.#conversation.threadId, { after, signal: this.#stop.signal, query })) {
+          if (event.type.startsWith("RUN_") || (event.type === "CUSTOM" && event.name === "runlog.queued")) void this.refresh();
+        }
+        return;
+      } catch (error) {
+        if (!hasCode(error, "offset_out_of_range", "thread_purged")) throw error;
+        // A restore or retention has taken the place of the cursor.
+        after = (await readThread(this.#nodes, this.#conversation.threadId, this.#init)).cursor;
+        await this.refresh();
+      }
     }
   }
 
