@@ -41,6 +41,7 @@ func TestPrefixAmongManyRuns(t *testing.T) {
 	m.FlushNow(t)
 	for indexThreads(t, m, 1000) {
 	}
+	m.State.RenewView()
 	create("acme:", 3)
 	for _, q := range []event.RunQuery{
 		{Prefix: "acme:"}, {Prefix: "acme:", Ascending: true}, {Prefix: "acme:", Status: event.StatusCompleted}, {Prefix: "acme:", Status: event.StatusRunning},

@@ -74,11 +74,15 @@ func runsWithPrefix(txn *badger.Txn, prefix string, most int) (sids []stored.Str
 
 // appendRunsOf appends the runs of threads. It returns false if the result would be longer than most.
 func appendRunsOf(sids []stored.StreamID, txn *badger.Txn, threads []event.ThreadID, most int) ([]stored.StreamID, bool) {
+	indexes := make([][]byte, len(threads))
+	for i, thread := range threads {
+		fp := stored.FingerprintOf(thread)
+		indexes[i] = append([]byte{stored.KeyThread}, fp[:]...)
+	}
+	slices.SortFunc(indexes, bytes.Compare) // seeks in order are faster
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{stored.KeyThread}})
 	defer it.Close()
-	for _, thread := range threads {
-		fp := stored.FingerprintOf(thread)
-		index := append([]byte{stored.KeyThread}, fp[:]...)
+	for _, index := range indexes {
 		for it.Seek(index); it.ValidForPrefix(index); it.Next() {
 			if sids = append(sids, stored.StreamID(it.Item().Key()[len(index):])); len(sids) > most {
 				return nil, false

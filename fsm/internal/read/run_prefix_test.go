@@ -11,7 +11,8 @@ import (
 // BenchmarkRunsOfAUser reads the first page of a user's runs, which are spread among those of others.
 func BenchmarkRunsOfAUser(b *testing.B) {
 	for _, runs := range []int{10_000, 100_000} {
-		m := machinetest.OpenCurrent(b)
+		dir := b.TempDir()
+		m := machinetest.Open(b, dir)
 		for n := range runs {
 			user := fmt.Sprint("other-", n%997)
 			switch {
@@ -26,6 +27,8 @@ func BenchmarkRunsOfAUser(b *testing.B) {
 		m.FlushNow(b)
 		for indexThreads(b, m, 1000) {
 		}
+		m.Close(b) // so both states are in tables
+		m = machinetest.Open(b, dir)
 		for _, own := range []int{50, 500} {
 			b.Run(fmt.Sprintf("own=%d/all=%d", own, runs), func(b *testing.B) {
 				for b.Loop() {
