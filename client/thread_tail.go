@@ -19,7 +19,7 @@ import (
 // A thread has no end, so the sequence ends only with an error:
 //
 //   - when ctx is done: the error of ctx;
-//   - when the cursor is beyond the thread's end: [event.ErrOffsetOutOfRange];
+//   - when the cursor is beyond the thread's end, or a restore has lost it: [event.ErrOffsetOutOfRange];
 //   - when no server has answered for Config.RetryFor: [ErrUnavailable].
 //
 // To continue after a record, use its Cursor. Its Offset is set too. Run, Epoch and Time are not set, because
@@ -29,10 +29,21 @@ func (c *threads) ThreadTail(ctx context.Context, id event.ThreadID, after event
 		t := &threadTail{s: c.servers, thread: id, from: after, next: after}
 		f := &follower{s: c.servers, request: t.request, read: func(f *frames) (end, error) { return t.read(f, yield) }, place: func() string { return t.next.String() }}
 		if err := f.follow(ctx); err != nil {
+			if errors.Is(err, event.ErrOffsetOutOfRange) {
+				err = unknownCursor{err}
+			}
 			yield(event.ThreadRecord{}, fmt.Errorf("tail thread %s at %s: %w", id, t.next, err))
 		}
 	}
 }
+
+// unknownCursor replaces the text of an [event.OffsetOutOfRange], which is about the offsets of a run.
+type unknownCursor struct{ error }
+
+func (unknownCursor) Error() string {
+	return "the cursor is beyond the end of the thread, or a restore has lost its event"
+}
+func (e unknownCursor) Unwrap() error { return e.error }
 
 // threadTail is the state of one call of ThreadTail.
 type threadTail struct {

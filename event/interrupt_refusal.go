@@ -31,6 +31,9 @@ func (e *InterruptNotPending) Error() string {
 	if e.Status == InterruptExpired {
 		return "the interrupt has expired, and can only be cancelled"
 	}
+	if e.ByRunID == "" {
+		return "the interrupt is " + string(e.Status)
+	}
 	return fmt.Sprintf("the interrupt is %s by run %s", e.Status, e.ByRunID)
 }
 

@@ -58,7 +58,7 @@ func (c *runsCmd) changePrinter(w io.Writer) func(client.PlacedChange) error {
 	}
 	return func(p client.PlacedChange) error {
 		if p.Change.Change.IsEdit() {
-			_, err := fmt.Fprintf(w, "%s  %-15s %s\n", cli.Clock(p.Time), p.Change.Change, cli.OneLine(string(p.RunID)))
+			_, err := fmt.Fprintf(w, "%s  %-15s %s  thread %s\n", cli.Clock(p.Time), p.Change.Change, cli.OneLine(string(p.RunID)), cli.OneLine(string(p.ThreadID)))
 			return err
 		}
 		holder := ""

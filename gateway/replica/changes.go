@@ -20,7 +20,7 @@ type changesGone struct {
 
 // Error names the oldest change that is kept.
 func (e *changesGone) Error() string {
-	return fmt.Sprintf("change %d is no longer kept; the oldest is %d", e.From, e.First)
+	return fmt.Sprintf("change %d is older than a day or from before a restore; list the runs again. The oldest change is %d", e.From, e.First)
 }
 
 // Problem returns the problem's code and fields.

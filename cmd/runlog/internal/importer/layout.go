@@ -38,8 +38,11 @@ type extent struct {
 	inside *extent
 }
 
-// errForeign is the error for a file of another program, whose objects have a type, too.
-var errForeign = errors.New("the file has no AG-UI event, such as RUN_STARTED or TEXT_MESSAGE_CONTENT; to bring in a chat, append RUN_STARTED with its messages as the input and RUN_FINISHED in one request")
+// chatHint is for a file that may be from another program.
+const chatHint = "to bring in a chat, append RUN_STARTED with its messages as the input and RUN_FINISHED in one request"
+
+// errForeign is the error for such a file if its objects have a type, too.
+var errForeign = errors.New("the file has no AG-UI event, such as RUN_STARTED or TEXT_MESSAGE_CONTENT; " + chatHint)
 
 // readLayout reads a whole stream. It stops at the first error.
 func readLayout(ctx context.Context, in io.Reader) (*layout, error) {
@@ -54,6 +57,8 @@ func readLayout(ctx context.Context, in io.Reader) (*layout, error) {
 			return nil, errForeign
 		case errors.Is(err, io.EOF):
 			return &s.layout, s.complete()
+		case !known && errors.As(err, new(*event.SyntaxError)):
+			return nil, fmt.Errorf("%w; %s", err, chatHint)
 		case err != nil:
 			return nil, err
 		}
