@@ -66,6 +66,10 @@ func init() {
 	row := &kinds[KindConditional]
 	row.decode = decodeConditional
 	row.finishes = func(c Command) bool { return !Grows(AppendCommand(nil, c.(*Conditional).Command)) }
+	row.repeatable = func(c Command) bool { // with a producer, the condition does not apply to the repetition
+		inner := c.(*Conditional).Command
+		return (inner.Kind() == KindAppendStream || inner.Kind() == KindAppendRunStream) && Repeatable(inner)
+	}
 	row.cost = func(_ int, decode func() Command) int {
 		c, ok := decode().(*Conditional)
 		if !ok {

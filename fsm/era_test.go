@@ -100,3 +100,18 @@ func TestCursorSkipsNoRunAfterRestore(t *testing.T) {
 		}
 	})
 }
+
+func TestStepRecordsAfterAPurgeAndARestore(t *testing.T) {
+	t.Parallel()
+	m := openCurrent(t)
+	defer m.close(t)
+	m.do(t, batch(t, "old", inThread("old"), finished), event.PatchRun{Run: "old", Retain: &event.RetainPatch{Ms: new(int64)}})
+	if r := m.do(t, event.PurgeRun{Run: "old"})[0]; r.Refusal != nil {
+		t.Fatal(r.Refusal)
+	}
+	m.refoundAt(t, nextYear)
+	m.do(t, batch(t, "new", inThread("new"), `{"type":"RAW","source":"runlog.record","event":{}}`))
+	if page, _, err := m.ThreadStepRecords(t.Context(), "t", event.ThreadCursor{}, 10, 1<<20); err != nil || len(page.Records) != 1 {
+		t.Errorf("%+v, %v", page, err)
+	}
+}

@@ -48,7 +48,7 @@ func (p *proposal) settle(ctx context.Context, r event.Result) (event.Result, er
 		if errors.Is(r.Refusal, event.ErrStreamNotFound) || errors.Is(r.Refusal, event.ErrStreamGone) || errors.Is(r.Refusal, event.ErrStreamExists) {
 			return event.Result{}, p.giveUp(r.Refusal)
 		}
-	case *event.OpenRunStream, *event.AppendRunStream:
+	case *event.OpenRunStream, *event.AppendRunStream, *event.Conditional:
 		if r.Refusal != nil { // perhaps because of the first attempt
 			return event.Result{}, p.giveUp(r.Refusal)
 		}

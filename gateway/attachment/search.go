@@ -58,11 +58,6 @@ func NewFinder(runs Runs, threads Threads) *Finder {
 
 // Find calls found once for each of the attachments that the thread has. If they are large, it finds only some.
 func (f *Finder) Find(ctx context.Context, thread event.ThreadID, digests []string, found func(digest string, attachment []byte)) error {
-	// Their sizes and places are not known yet. The answer needs half as many copies as a fold.
-	most := min(foundBytes, int64(len(digests))*event.MaxEventBytes)
-	if err := memory.Reserve(ctx, memory.Need{Bytes: most / 2, Remote: true}); err != nil {
-		return err
-	}
 	s := search{finder: f, thread: thread, wanted: make(map[string]bool), found: found}
 	for _, digest := range digests {
 		s.wanted[digest] = true
@@ -133,6 +128,10 @@ func (s *search) inRun(ctx context.Context, id event.RunID, from, to event.Offse
 			return from, err
 		}
 		for _, r := range page.Records {
+			// The answer needs half as many copies as a fold. Later events can be in the archive.
+			if err := memory.Reserve(ctx, memory.Need{Bytes: int64(s.bytes+len(r.Raw)) / 2, Remote: true}); err != nil {
+				return from, err
+			}
 			s.inEvent(place{id, r.Offset}, r.Raw)
 		}
 		from, to = from+event.Offset(len(page.Records)), min(to, page.Tail)

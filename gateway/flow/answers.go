@@ -89,6 +89,8 @@ func (b *AnswerBudget) change(s *share, want share) bool {
 	case s == b.outside:
 	case more <= 0 || b.used+more <= b.ceiling(want):
 		b.used += more
+	case want.remote && s.bytes == 0 && want.bytes <= b.ceiling(want): // it fits later, and could keep the share outside for long
+		return false
 	case b.outside == nil:
 		b.used, b.outside = b.used-s.bytes, s
 	default:

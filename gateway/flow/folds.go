@@ -137,6 +137,7 @@ func (a *answering) resize(ctx context.Context, want share) error {
 	if a.folds.Answers.try(&a.share, want) {
 		return nil
 	}
+	memory.NoteWait(ctx)
 	ctx, cancel := context.WithDeadlineCause(ctx, a.deadline, response.ErrOverloaded)
 	defer cancel()
 	return a.folds.Answers.await(ctx, &a.share, want)

@@ -74,7 +74,7 @@ func TestLargeFoldsTakeTurnsAndOthersPass(t *testing.T) {
 	}{
 		"larger than the budget": {mib(100), 1},
 		"a part of the budget":   {mib(20), 3},
-		"in the archive":         {memory.Need{Bytes: 4 << 20, Remote: true}, 9},
+		"in the archive":         {memory.Need{Bytes: 4 << 20, Remote: true}, 8},
 	} {
 		withCrowd(t, func(t *testing.T, c *crowd) {
 			if n := c.ask(50, large.need, mib(0)); n != large.atOnce {

@@ -28,3 +28,17 @@ func Reserve(ctx context.Context, need Need) error {
 	}
 	return nil
 }
+
+type waitKey struct{}
+
+// OnWait returns a context in which f is called before [Reserve] has to wait.
+func OnWait(ctx context.Context, f func()) context.Context {
+	return context.WithValue(ctx, waitKey{}, f)
+}
+
+// NoteWait calls the function of [OnWait], if ctx has one. A budget must call it before it waits.
+func NoteWait(ctx context.Context) {
+	if f, ok := ctx.Value(waitKey{}).(func()); ok {
+		f()
+	}
+}

@@ -2,7 +2,6 @@ package project
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
@@ -38,14 +37,12 @@ func (c *threadTranscripts) entry(id transcriptKey) *threadTranscript {
 	return t
 }
 
-// take is entry, and locks the transcript. It returns nil if that can take long.
+// take is entry, and locks the transcript. It returns nil if that can take long. The reader then computes its own.
 func (c *threadTranscripts) take(id transcriptKey) *threadTranscript {
-	t := c.entry(id)
-	if t.waiting.Load() {
-		return nil
+	if t := c.entry(id); t.turn.take() {
+		return t
 	}
-	t.mu.Lock()
-	return t
+	return nil
 }
 
 // giveBack unlocks a transcript. If all transcripts together are too large, it removes those that were not read for the
@@ -55,8 +52,7 @@ func (c *threadTranscripts) giveBack(id transcriptKey, t *threadTranscript) {
 	if t.fold != nil {
 		size = projection.MemoryOf(t.fold)
 	}
-	t.waiting.Store(false)
-	t.mu.Unlock()
+	t.turn.end()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now, ok := c.byID.Peek(id); !ok || now != t {
@@ -84,16 +80,12 @@ const (
 
 // threadTranscript is the transcript of a thread up to a position.
 type threadTranscript struct {
-	mu      sync.Mutex         // held while somebody reads or continues the transcript
+	turn    turn               // held while somebody reads or continues the transcript
 	fold    projection.Fold    // nil: nobody has computed it yet
 	at      event.ThreadCursor // all events before it are in the fold
 	begun   bool               // the run at this place has begun in the fold
 	deleted uint64             // how many runs of the thread had been deleted
 	branch  keptBranch         // only for the transcript of a branch
-
-	// waiting says that the holder of its lock can be waiting for the archive. Other readers then compute their own transcript,
-	// because their waiting times would add up.
-	waiting atomic.Bool
 
 	size int // in threadTranscripts.bytes; protected by its mu
 }

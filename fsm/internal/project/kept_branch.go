@@ -8,6 +8,7 @@ import (
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -45,6 +46,7 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	}
 	release = func() { kept.giveBack(key, t) }
 	if t.deleted == deleted && t.fold != nil && read.CompareCursors(t.at, end) <= 0 {
+		ctx := memory.OnWait(ctx, t.turn.stall)
 		if err := t.reserve(ctx); err != nil {
 			release()
 			return branch, nil, err
@@ -60,7 +62,7 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	if err != nil || !settled {
 		return branch, func() {}, err
 	}
-	if t = kept.entry(key); !t.mu.TryLock() { // its reader can be waiting for the memory that this one has
+	if t = kept.take(key); t == nil {
 		return branch, func() {}, nil
 	}
 	// If a run was deleted meanwhile, the next reader finds another number, and begins again.

@@ -7,6 +7,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -31,7 +32,8 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 	if t == nil {
 		return separate()
 	}
-	if err := t.reserve(ctx); err != nil {
+	inTurn := memory.OnWait(ctx, t.turn.stall)
+	if err := t.reserve(inTurn); err != nil {
 		kept.giveBack(key, t)
 		return nil, nil, err
 	}
@@ -41,10 +43,12 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 			kept.giveBack(key, t)
 			return separate()
 		}
-		err = rd.advance(ctx, id, t, before)
+		err = rd.advance(inTurn, id, t, before)
 	} else if err == nil {
-		t.waiting.Store(archived)
-		err = rd.startTranscript(ctx, id, t, before, deleted)
+		if archived {
+			t.turn.stall()
+		}
+		err = rd.startTranscript(inTurn, id, t, before, deleted)
 	}
 	if err != nil {
 		t.fold = nil // it can be incomplete
@@ -156,11 +160,11 @@ func (rd *ProjectionReader) advance(ctx context.Context, id event.ThreadID, t *t
 	}
 }
 
-// noteArchived sets t.Waiting if the rest of the run at the transcript's place is only in the archive. It leaves errors to the read.
+// noteArchived stalls the turn if the rest of the run at the transcript's place is only in the archive. It leaves errors to the read.
 func (t *threadTranscript) noteArchived(s *state.RunRead) {
 	if t.at.Offset < s.Run.Tail {
 		if archived, _ := s.Locate(); archived {
-			t.waiting.Store(true)
+			t.turn.stall()
 		}
 	}
 }

@@ -223,7 +223,7 @@ func (l *lister) children(s *state.State, caller event.RunID) error {
 	return err
 }
 
-// fewRuns contains the runs in Badger whose ids have a prefix.
+// fewRuns contains the runs that a [prefixLookup] has found.
 type fewRuns struct {
 	view *stored.View // nil if there are too many
 	sids []stored.StreamID

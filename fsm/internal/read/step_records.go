@@ -63,12 +63,11 @@ func (rd *RunReader) StepRecords(ctx context.Context, id event.RunID, from event
 // ThreadStepRecords is [RunReader.StepRecords] for the runs of a thread, in order of creation. It skips deleted runs, and
 // does not wait for the end of open ones. more reports whether the thread has events after page.Next.
 func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error) {
-	after.Ordinal = after.Ordinal.Place()
 	q := stepSearch{maxRecords, maxBytes, maxSearchBytes}
 	var ahead ThreadPrefetch
 	for page.Next = after; err == nil; err = cmp.Or(err, ctx.Err()) {
 		at := page.Next
-		s, left, readErr := rd.state.ReadPlace(id, at.Ordinal)
+		s, left, readErr := rd.state.ReadPlace(id, at.Ordinal.Place())
 		switch {
 		case readErr != nil:
 			err = readErr

@@ -26,7 +26,7 @@ func (rd *ThreadReader) ThreadHas(ctx context.Context, id event.ThreadID, at, en
 	eras, era := rd.state.Roster.Load().Eras, at.Ordinal.Era()
 	at.Ordinal, end.Ordinal = at.Ordinal.Place(), end.Ordinal.Place()
 	has := CompareCursors(at, end) <= 0 && (era == 0 || slices.ContainsFunc(eras, func(e event.Era) bool { return e.Number == era }))
-	if !has || len(eras) == 0 || at == (event.ThreadCursor{}) {
+	if !has || era == rd.state.Roster.Load().EraAt(math.MaxUint64) || at == (event.ThreadCursor{}) {
 		return has, nil
 	}
 	// The newest run that the reader claims to know must not be from a later era than its cursor.

@@ -20,10 +20,10 @@ func applyConditional(tx *transaction, position int, c *event.Conditional) (even
 	if err != nil {
 		return event.Result{}, err
 	}
-	switch p, _, err := checkProducer(tx, log, producerOf(c.Command)); {
+	switch p, fenced, err := checkProducer(tx, log, producerOf(c.Command)); {
 	case err != nil:
 		return event.Result{}, err
-	case p.repeated(): // it writes nothing
+	case p.repeated(), fenced != nil: // it writes nothing
 	case c.If.Tail != nil && *c.If.Tail != log.Tail:
 		return refuse(&event.OffsetConflict{Expected: *c.If.Tail, Tail: log.Tail}), nil
 	case len(c.If.Versions) > 0 && !slices.Contains(c.If.Versions, version):

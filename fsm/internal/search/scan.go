@@ -41,7 +41,11 @@ func readableRuns(ctx context.Context, s *state.State, may *event.Readable, f *e
 			GrantedPrefix: granted, Prefix: f.Prefix, ThreadPrefix: f.ThreadPrefix, ThreadID: thread, Status: f.Status, Agent: f.Agent, Metadata: f.Metadata,
 		}, after, among))
 	}
-	for _, prefix := range may.Prefixes {
+	granted := may.Prefixes
+	if slices.ContainsFunc(granted, func(p string) bool { return strings.HasPrefix(f.Prefix, p) || strings.HasPrefix(f.ThreadPrefix, p) }) {
+		granted = []string{""} // one grant covers all that the filter selects
+	}
+	for _, prefix := range granted {
 		add(prefix, f.ThreadID, nil)
 	}
 	for _, thread := range may.Threads {

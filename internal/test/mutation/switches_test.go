@@ -30,6 +30,7 @@ var switches = []struct{ file, was, is string }{
 	{"lease/holders.go", "if o == nil || it.probed ||", `if o == nil || it.probed || off("a suspect that lives gives way") ||`},
 	{"fsm/internal/state/retention.go", "stays := n.stays\n", `stays := n.stays; if off("retention keeps evidence") { stays = n.stayedBeforeEndings }` + "\n"},
 	{"fsm/internal/rules/run_retention.go", "if tx.level < event.LevelEndings {", `if tx.level < event.LevelEndings || off("retention keeps evidence") {`},
+	{"fsm/internal/rules/run_patch.go", "tx.announce(event.ChangeUpdated, r)", `if !off("a patch is a change") { tx.announce(event.ChangeUpdated, r) }`},
 	{"lease/lessor.go", "if sound && elapsed > 0 {", `if (sound || off("lessor ignores gaps")) && elapsed > 0 {`},
 }
 
@@ -47,6 +48,7 @@ var mutations = []struct{ mechanism, pkg, test, says string }{
 	{"expiry checks the epoch", "proptest", "TestMachineAgreesWithModel", ""},
 	{"applied entries are skipped", "fsm", "TestReplayAfterCrash", ""},
 	{"step records", "proptest/sim", "TestSimulation", "no finished step runs again"},
+	{"a patch is a change", "proptest/sim", "TestSimulation", "a consumer's copy is exact"},
 	{"withdrawal", "proptest/sim", "TestSimulation", "readers see no fault"},
 	{"a suspect that lives gives way", "proptest/sim", "TestSimulation", "every run ends"},
 	{"retention keeps evidence", "proptest/sim", "TestSimulation", "an effect that must not be repeated happens once"},
