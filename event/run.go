@@ -117,6 +117,9 @@ type Run struct {
 	TimeoutAt Time  `json:"timeoutAt,omitempty"`
 	// StoppedBy is set if the cluster has stopped the run, or has ended its call while it waited for an answer.
 	StoppedBy Stop `json:"stoppedBy,omitempty"`
+	// CancelWaits is set while a cancel is requested, if the end of the run lets other work begin: it has a deferred child, a
+	// limit or a schedule, or its agent has a concurrency. Its host should end it only when its own work has stopped.
+	CancelWaits bool `json:"cancelWaits,omitempty"`
 	// Forced says that the run is a retry that was requested with force.
 	Forced bool `json:"forced,omitempty"`
 	// RetryOf is the failed run that this one continues. FirstRunID is the run with which the chain of retries began. A host

@@ -47,8 +47,19 @@ func (k *keeper) due(now event.Time) []event.RunID {
 		old := keepMs != nil && *keepMs != event.RetainForever && r.endedAt+event.Time(*keepMs) <= now
 		newer := k.those(func(o *keptRun) bool { return o.retain == nil && o.endedAt > r.endedAt })
 		surplus := r.retain == nil && k.by.MaxRuns != nil && len(newer) >= int(*k.by.MaxRuns)
-		return !r.open() && (old || surplus && !r.pending()) && !r.inAnswer() && !k.isEvidence(r)
+		return !r.open() && (old || surplus && !r.pending()) && !r.inAnswer() && !k.isEvidence(r) && !k.hasFirstInput(r)
 	}))
+}
+
+// hasFirstInput reports whether a run has begun the work of another one that is not finished.
+func (k *keeper) hasFirstInput(r *keptRun) bool {
+	return slices.ContainsFunc(k.runs, func(later *keptRun) bool {
+		first := later
+		for first.answers != nil {
+			first = first.answers
+		}
+		return first == r && later != r && (later.open() || later.pending())
+	})
 }
 
 // isEvidence reports whether another run's question needs a run, because the tool of that question may have run.

@@ -41,6 +41,7 @@ func commandsOf(t *testing.T, steps ...string) (commands []event.Command) {
 			"caller ends":     {held("caller", finished)},
 			"caller asks":     {held("caller", asks("q"))},
 			"answer asks":     {batch(t, "second", approves, asks("next"))},
+			"approves next":   {batch(t, "third", answers("resolved", "next"))},
 			"caller fails":    {held("caller", failed)},
 		}[step]...)
 	}
@@ -48,7 +49,7 @@ func commandsOf(t *testing.T, steps ...string) (commands []event.Command) {
 }
 
 func (m *machine) play(t *testing.T, steps ...string) {
-	m.doAt(noon, event.RaiseLevel{Level: event.LevelEndings})
+	m.doAt(noon, event.RaiseLevel{Level: event.LevelChanges})
 	for _, c := range commandsOf(t, steps...) {
 		if r := m.do(t, c)[0]; r.Refusal != nil {
 			t.Fatalf("%v: %T: %v", steps, c, r.Refusal)
@@ -95,7 +96,9 @@ func TestRetentionKeepsWhatIsNeeded(t *testing.T) {
 		{steps: []string{"fails", "asks"}, kept: []string{"asker"}},
 		{steps: []string{"calls"}, kept: []string{"child"}, then: tooOld},
 		{steps: []string{"calls", "caller ends", "begins"}},
-		{steps: []string{"calls", "caller asks", "answer asks"}, kept: []string{"child", "second"}},
+		{steps: []string{"calls", "caller asks", "answer asks"}, kept: []string{"caller", "child", "second"}},
+		{steps: []string{"asks", "answer asks", "approves next"}, kept: []string{"asker", "second"}, then: tooOld},
+		{steps: []string{"asks", "answer asks"}, then: tooOld},
 		{steps: []string{"calls", "caller fails"}},
 		{steps: []string{"calls", "caller fails"}, kept: []string{"caller", "child"}, then: forever},
 		{steps: []string{"calls", "caller fails", "chats"}, kept: []string{"caller"}, then: forever},

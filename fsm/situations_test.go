@@ -57,6 +57,13 @@ func situations(t tb) []situation {
 		commands: slices.Concat(answered, commands{batch(t, "answer", failed), answerAgain, waitForChild}),
 		want:     "waits for calls", since: event.LevelEndings, before: "waits for host",
 	}, {
+		name: "retention keeps the first input for a second question",
+		commands: commands{
+			event.CreateRun{Run: "first", Thread: "t", Started: begins, RetainMs: ptr(int64(0))}, batch(t, "first", asks("q")),
+			batch(t, "answer", answers("resolved", "q"), asks("p")), event.PurgeRun{Run: "first"},
+		},
+		want: event.CodeStaleVerdict, since: event.LevelChanges, before: "done",
+	}, {
 		name:     "a call has ended if its answer is deleted",
 		commands: slices.Concat(answered, commands{batch(t, "answer", finished), event.DeleteRun{Run: "answer"}, waitForChild}),
 		want:     "waits for host",
@@ -154,6 +161,8 @@ func outcome(r event.Result) string {
 	switch {
 	case r.Refusal != nil:
 		return r.Refusal.Code()
+	case r.Run == nil:
+		return "done"
 	case r.Run.Wait != nil:
 		return "waits for " + string(r.Run.Wait.For)
 	}

@@ -33,6 +33,8 @@ type Node interface {
 	Inbox(ctx context.Context, id event.RunID) ([]event.InboxRun, error)
 	// Called returns the run that decides a call; see [fsm.WaitReader.Called].
 	Called(ctx context.Context, thread event.ThreadID) (id event.RunID, ended bool, err error)
+	// FirstOfWork returns the run that began the work of a run; see [fsm.WaitReader.FirstOfWork].
+	FirstOfWork(ctx context.Context, id event.RunID) (event.RunID, error)
 	// WatchWaits subscribes to the inboxes and calls of a thread.
 	WatchWaits(thread event.ThreadID) flow.Watch
 	// Roster returns the level that all members support.
@@ -55,6 +57,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodPost, "/v1/runs/:runId/wait", access.Run(event.MayWrite), api.wait)
 	route(http.MethodPost, "/v1/runs/:runId/inbox", access.Run(event.MayWrite), api.readInbox)
 	route(http.MethodPost, "/v1/runs/:runId/calls", access.Run(event.MayWrite), api.call)
+	route(http.MethodGet, "/v1/runs/:runId/first-input", access.Run(event.MayRead), api.getFirstInput)
 	route(http.MethodPost, "/v1/runs/:runId/place", access.Run(event.MayWrite), api.setPlace)
 	route(http.MethodDelete, "/v1/runs/:runId/place", access.Run(event.MayWrite), api.setPlace)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/internal/rawjson"
 )
@@ -83,6 +84,7 @@ func (api *API) states(ctx context.Context, wanted []calling) ([]event.Call, err
 		switch {
 		case w.refused != nil:
 			c.Ended, c.Error = true, "the child was not created: "+w.refused.Error()
+			c.Cause = refusalCause(c.Error)
 		case w.child.DeferOn == 0:
 			if err := api.addState(ctx, c, &size); err != nil {
 				return nil, err
@@ -90,6 +92,12 @@ func (api *API) states(ctx context.Context, wanted []calling) ([]event.Call, err
 		}
 	}
 	return calls, nil
+}
+
+// refusalCause returns the cause of a call that runlog has refused. Hosts pass its member refusal on to the readers of each run
+// that fails because of it.
+func refusalCause(message string) []byte {
+	return fmt.Appendf(nil, `{"name":"Error","message":%s,"refusal":%[1]s}`, response.AppendString(nil, message))
 }
 
 // parseCalls reads the request. A fault in one call is that call's result, because the others belong to other steps.

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 
 	"github.com/gin-gonic/gin"
-	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
@@ -62,13 +61,9 @@ func (api *API) fill(ctx context.Context, a *inboxAnswer, id event.RunID, queued
 	}
 	size := 0
 	for i, q := range queued {
-		page, err := api.Runs.Records(ctx, q.RunID, 0, 1, 1)
+		input, err := api.inputOf(ctx, q.RunID)
 		if err != nil {
 			return err
-		}
-		input := []byte("{}")
-		if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.IsObject() {
-			input = []byte(given.Raw)
 		}
 		events := append([][]byte{event.TakeRecord(q.Ordinal)}, projection.Take(branch.Folds[0], q.RunID, input)...)
 		size += len(input)

@@ -27,6 +27,7 @@ func (rd *RunReader) Run(ctx context.Context, id event.RunID) (event.Run, error)
 	}
 	defer s.Close()
 	v := []event.Run{*viewOf(rd.state, s.Run)}
+	v[0].CancelWaits = cancelWaits(rd.state, &v[0])
 	if err = AddTerminal(ctx, s, &v[0]); err == nil {
 		err = showPending(rd.state, v)
 	}
@@ -119,4 +120,15 @@ func viewOf(s *state.State, r *stored.Run) *event.Run {
 		s.OpenRuns.ShowConcurrency(v, agents)
 	}
 	return v
+}
+
+// cancelWaits returns [event.Run.CancelWaits]. The caller must not hold the lock.
+func cancelWaits(s *state.State, v *event.Run) bool {
+	if v.Ended || !v.CancelRequested {
+		return false
+	}
+	s.Mu.RLock()
+	defer s.Mu.RUnlock()
+	deferred, _ := s.OpenRuns.CountDeferred(v.RunID)
+	return deferred > 0 || v.Limit != nil || v.ScheduledAt != 0 || s.Agents.Load().Of(v.Agent).Concurrency > 0
 }

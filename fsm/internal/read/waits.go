@@ -2,6 +2,7 @@ package read
 
 import (
 	"context"
+	"errors"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -43,6 +44,26 @@ func (rd *WaitReader) Called(_ context.Context, thread event.ThreadID) (id event
 		return err
 	})
 	return id, ended, rd.state.NoteDamage(err)
+}
+
+// FirstOfWork returns the run with which a run's chain of answers and retries began. first is empty if that run is deleted, or
+// if the chain began before [event.LevelEndings].
+func (rd *WaitReader) FirstOfWork(_ context.Context, id event.RunID) (first event.RunID, err error) {
+	err = rd.state.Look(func() error {
+		r, err := rd.state.FindRun(id)
+		if err != nil {
+			return err
+		}
+		began, err := rd.state.FindRun(r.Work())
+		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) {
+			return nil
+		}
+		if err == nil && began.Answers == 0 && began.SID.Order() <= r.SID.Order() { // a newer run can have a forgotten id
+			first = began.ID
+		}
+		return err
+	})
+	return first, rd.state.NoteDamage(err)
 }
 
 // WatchWaits returns a watch that wakes when the thread's queue changes, or when a call from it ends.

@@ -89,7 +89,19 @@ func (n needs) stays(r *stored.Run, old bool) (bool, error) {
 	if needed, err := n.byQuestion(r, !old); needed || err != nil {
 		return true, err
 	}
+	if needed, err := n.byWork(r); needed || err != nil {
+		return true, err
+	}
 	return n.byCaller(r)
+}
+
+// byWork reports whether the run has the first input of a later run that is open or waits for an answer.
+func (n needs) byWork(r *stored.Run) (bool, error) {
+	if n.state.Roster.Load().Level < event.LevelChanges || r.Work() != r.ID || r.Status != event.StatusWaiting && !r.Failed() {
+		return false, nil
+	}
+	unfinished, err := n.unfinished(r.Thread)
+	return slices.ContainsFunc(unfinished, func(later *stored.Run) bool { return later.SID != r.SID && later.Work() == r.ID }), err
 }
 
 // stayedBeforeEndings is stays before [event.LevelEndings].
@@ -113,8 +125,8 @@ func (n needs) byCaller(r *stored.Run) (bool, error) {
 		return false, err
 	}
 	unfinished, err := n.unfinished(event.CallerThread(r.Thread))
-	for _, work := range unfinished { // by their order, because the caller itself can be purged
-		if began, err := n.state.FindName(work); err != nil || began.SID.Order() < r.SID.Order() {
+	for _, u := range unfinished { // by their order, because the caller itself can be purged
+		if began, err := n.state.FindName(u.Work()); err != nil || began.SID.Order() < r.SID.Order() {
 			return true, err
 		}
 	}
@@ -128,8 +140,8 @@ func (n needs) byCaller(r *stored.Run) (bool, error) {
 	return false, err
 }
 
-// unfinished returns the [stored.Head.Work] of the runs of a thread that are open or wait for an answer.
-func (n needs) unfinished(thread event.ThreadID) (work []event.RunID, err error) {
+// unfinished returns the runs of a thread that are open or wait for an answer.
+func (n needs) unfinished(thread event.ThreadID) (runs []*stored.Run, err error) {
 	questions, err := n.undecided(thread)
 	if err != nil {
 		return nil, err
@@ -149,10 +161,10 @@ func (n needs) unfinished(thread event.ThreadID) (work []event.RunID, err error)
 			return nil, err
 		}
 		if r != nil {
-			work = append(work, r.Work())
+			runs = append(runs, r)
 		}
 	}
-	return work, nil
+	return runs, nil
 }
 
 // byQuestion reports whether an open question needs the run. The run's own pending questions count only with own.
