@@ -77,7 +77,9 @@ func (a *attempt) call(ctx context.Context, fn work) (json.RawMessage, error) {
 		}()
 	}
 	var value json.RawMessage
+	ended := a.outer.execution.functions.begin()
 	returned := isolate(func() (err error) {
+		defer ended()
 		if value, err = fn(a.inner.enter(ctx), a.step); err == nil {
 			err = a.inner.catchUp()
 		}

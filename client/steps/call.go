@@ -217,7 +217,7 @@ func sendCalls(x *execution, batch []*newChild) error {
 	}
 	for i, c := range batch {
 		if err != nil {
-			c.state = event.Call{Ended: true, Error: withCode(err).Error()}
+			c.state = event.Call{Ended: true, Error: withCode(err).Error(), Cause: failureOf(withCode(err)).own.encode()}
 		} else {
 			c.state = states[i]
 		}

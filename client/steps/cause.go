@@ -12,6 +12,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/runlog/runlog/event"
 )
 
 // cause is the stored form of a [Cause].
@@ -21,6 +23,8 @@ type cause struct {
 	Code    any      `json:"code,omitempty"` // a string or a number
 	Status  int64    `json:"status,omitempty"`
 	Marks   []string `json:"is,omitempty"` // see markOf
+	// Refusal is a text of runlog itself, so readers may see it.
+	Refusal string `json:"refusal,omitempty"`
 }
 
 // marksMember is the name of cause.Marks in JSON.
@@ -39,6 +43,9 @@ func causeOf(tree []error) cause {
 	}
 	c := cause{Name: clipped(typeOf(named)), Message: clipped(tree[0].Error()), Marks: marksOf(tree)}
 	for _, e := range slices.Backward(tree) {
+		if limit, ok := e.(*event.TooLarge); ok {
+			c.Refusal = clipped(limit.Error())
+		}
 		if code := memberOf(e, isCode, "Code", "ErrorCode"); code.CanInt() {
 			c.Code = code.Int()
 		} else if code.CanUint() {

@@ -48,7 +48,7 @@ func Defer(ctx context.Context, name string, child Child, on ...event.Status) er
 			return record{}, err
 		}
 		if state.Error != "" {
-			return t.storeOutcome(record{Error: &state.Error, Code: state.Code})
+			return t.storeOutcome(record{Error: &state.Error, Cause: state.Cause, Code: state.Code})
 		}
 		return t.storeOutcome(record{Value: json.RawMessage("null")})
 	})

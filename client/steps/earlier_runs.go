@@ -51,8 +51,9 @@ func checkNoEarlierRuns(ctx context.Context, c *client.Client, run event.Run) er
 
 // hasResume reports whether a RunAgentInput answers a question.
 func hasResume(input json.RawMessage) bool {
-	var in struct{ Resume []json.RawMessage }
-	return json.Unmarshal(input, &in) == nil && len(in.Resume) > 0
+	var in map[string]json.RawMessage // a struct would also take "Resume", which the cluster ignores
+	var answers []json.RawMessage
+	return json.Unmarshal(input, &in) == nil && json.Unmarshal(in["resume"], &answers) == nil && len(answers) > 0
 }
 
 func newEarlierRuns(steps []event.EarlierStep) (*earlierRuns, error) {

@@ -46,6 +46,9 @@ type execution struct {
 	returned   atomic.Pointer[json.RawMessage]
 	named      atomic.Bool // a start record has the name of this host
 
+	functions    functions
+	uncountAgent func() // the agent is one of the functions until it calls a step
+
 	mu       sync.Mutex
 	attempts int
 	unstored map[*Step]int // the attempts that have no record yet, with their numbers
@@ -61,6 +64,7 @@ func newExecution(host context.Context, c Config, w *writer, p *place) *executio
 		x.claimed, x.logger = &p.claimed, p.logger
 	}
 	x.clock, x.spans = newClock(x.claimed), newSpans(w.handle)
+	x.uncountAgent = func() {}
 	return x
 }
 
@@ -234,6 +238,7 @@ func (x *execution) finish(notes []note) error {
 // leaves the run.
 func (x *execution) fail(e event.RunError, why error, notes []note) error {
 	f := failureOf(why)
+	e.Message = cmp.Or(f.refusal(), e.Message)
 	err := x.writer.append(f.ofAgent().event(), errorEvent(e, x.journal.tokens.total(notes)))
 	if isRejected(err) {
 		err = x.writer.append(errorEvent(e, nil))
@@ -291,6 +296,7 @@ func (x *execution) leave(why error) error {
 	}
 	if errors.Is(why, client.ErrCancelRequested) {
 		x.answerCalls(ctx)
+		x.awaitFunctions()
 		// Without a lease, the cluster ends the run at once and gives each open call a result. If the release fails, it
 		// does so when the time of the cancel is over.
 		_ = h.Release(ctx, new(int64(0)))

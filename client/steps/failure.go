@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/gjson"
 )
 
 const (
@@ -50,6 +52,14 @@ func failureOf(err error) (f failure) {
 		return failureOf(&panicked{text: fmt.Sprintf("%s, in a method of the error %T", p.text, err), stack: p.stack})
 	}
 	return f
+}
+
+// refusal returns the text with which runlog itself has caused the failure, also in a step or in a child, or "".
+func (f failure) refusal() string {
+	if f.inner != nil {
+		return gjson.Get(f.inner.stored, "refusal").Str
+	}
+	return f.own.Refusal
 }
 
 // ofStep returns r with the failure of its step.

@@ -43,7 +43,8 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 //
 // While the cluster cannot be reached, steps wait. The agent's context ends when its work must stop. Steps that end
 // after this moment store nothing. Run then waits up to 5 s for the agent to return. It waits only half a second if the run
-// is cancelled, has timed out or is lost to this host, or if a drain has used up its time.
+// is cancelled, has timed out or is lost to this host, or if a drain has used up its time. But a run with
+// [event.Run.CancelWaits] ends only when the functions of its steps have returned, or the time of the cancel is over.
 //
 // The result says what became of the run:
 //
@@ -85,6 +86,7 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 	}
 	root := newScope(x, nil, "", source{runID: firstRun(h.Run())})
 	root.order.caughtUp = x.timeReplay(began)
+	x.uncountAgent = x.functions.begin()
 	err := x.awaitAgent(isolate(func() error { return x.callAgent(root, agent) }))
 	if x.reach(probe.End, probe.Step{}); err == nil {
 		checkQuestions(x, root.noted())
@@ -101,7 +103,7 @@ const warnAfter = 10 * time.Second
 // callAgent returns the error of the agent when no step is open any more.
 func (x *execution) callAgent(root *scope, agent func(context.Context) error) error {
 	err := isolated(func() error { return agent(root.enter(x.spans.ofRun(x.writer.ctx))) })
-	if err == nil {
+	if x.uncountAgent(); err == nil {
 		err = root.catchUp()
 	}
 	x.activity.end(root, err != nil)

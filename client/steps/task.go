@@ -50,6 +50,7 @@ func (t task) finish(ctx context.Context, do body) (record, error) {
 	if err := x.activity.enter(t.outer, t.name()); err != nil {
 		return record{}, err
 	}
+	x.uncountAgent()
 	begin := record{Begin: t.name(), Late: t.outer.failed.Load()}
 	if waited := time.Since(t.outer.began); t.outer.continued && waited >= time.Second {
 		begin.Ms = waited.Milliseconds()

@@ -19,11 +19,14 @@ import (
 type TypedAgent[In, Out any] event.AgentName
 
 // Agent returns an agent that gives fn its input, and passes its result to [Return]. An input that does not fit fails the run
-// before its first step. The run that answers a question has only the input of that answer.
+// before its first step.
+//
+// In a run that answers a question, the input also has the members of the first input that the answer lacks, except messages.
+// Whoever answers can replace them, so take amounts and recipients from [TypedAgent.FirstInput].
 func (a TypedAgent[In, Out]) Agent(fn func(ctx context.Context, run event.Run, input In) (Out, error)) Agent {
 	return func(ctx context.Context, run event.Run) error {
 		var input In
-		raw, err := inputOf(ctx)
+		raw, err := declaredInput(ctx)
 		if err != nil {
 			return err
 		}
@@ -36,6 +39,15 @@ func (a TypedAgent[In, Out]) Agent(fn func(ctx context.Context, run event.Run, i
 		}
 		return Return(ctx, result)
 	}
+}
+
+// FirstInput is [FirstInput] for a run of this agent.
+func (a TypedAgent[In, Out]) FirstInput(ctx context.Context) (input In, err error) {
+	raw, err := FirstInput(ctx)
+	if err == nil {
+		err = a.decode("first input", raw, &input)
+	}
+	return input, err
 }
 
 // Serve is [Host.Serve] for the runs of this agent. It sets h.Result, so all readers of a run can see its result. To avoid
@@ -127,21 +139,4 @@ func (a TypedAgent[In, Out]) decode(what string, raw json.RawMessage, into any) 
 		return fmt.Errorf("steps: the %s of %s: %w", what, a, err)
 	}
 	return nil
-}
-
-// inputOf returns the RunAgentInput of the run of ctx, or nil.
-func inputOf(ctx context.Context) (input json.RawMessage, err error) {
-	s, err := scopeOf(ctx)
-	if err != nil {
-		return nil, err
-	}
-	x := s.execution
-	if x.claimed != nil && x.claimed.Input != nil {
-		return x.claimed.Input, nil
-	}
-	err = x.writer.retry(func(ctx context.Context) (err error) {
-		input, err = readInput(ctx, x.handle.Client(), firstRun(x.handle.Run()))
-		return err
-	})
-	return input, err
 }

@@ -177,8 +177,17 @@ func checkSize(events []event.Event) error {
 	switch {
 	case len(events) > event.MaxBatchEvents:
 		return &event.TooLarge{What: "events of one step", Limit: event.MaxBatchEvents}
-	case total-largest > event.MaxBatchBytes:
+	case total-largest > event.MaxBatchBytes && (total > event.MaxEventBytes || !takesRuns(events)):
 		return &event.TooLarge{What: "bytes in the events of one step, without the largest", Limit: event.MaxBatchBytes}
 	}
 	return nil
+}
+
+// takesRuns reports whether the events are those of an inbox. They may be larger, because they have each input twice.
+func takesRuns(events []event.Event) bool {
+	return slices.ContainsFunc(events, func(e event.Event) bool {
+		e.Header.Type = event.TypeRaw // nothing has parsed these events
+		_, takes := event.Takes(&e)
+		return takes
+	})
 }

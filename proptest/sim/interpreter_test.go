@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
@@ -70,11 +71,28 @@ func (s *simulation) agent(ctx context.Context, on *host, r event.Run) (err erro
 	body := job.Program
 	if in.Resume != nil {
 		body = job.Answered
+		if err := x.checkFirstInput(ctx); err != nil {
+			return x.throw(err)
+		}
 	}
 	if err := x.perform(ctx, body); err != nil {
 		return x.throw(err)
 	}
 	return steps.Return(ctx, job.Label)
+}
+
+// checkFirstInput is called in a run with an answer.
+func (x interpreter) checkFirstInput(ctx context.Context) error {
+	first, err := steps.TypedAgent[input, string](x.stay.Agent).FirstInput(ctx)
+	if err != nil && !errors.Is(err, client.ErrNoFirstInput) {
+		return err
+	}
+	if err != nil || first.Resume != nil || first.Props.Job != x.stay.job.Label && x.stay.ScheduledAt == 0 {
+		x.locked(func() {
+			x.breaks("an answer keeps the first input", x.stay.ThreadID, "%v gets %+v and %v", x.stay, first, err)
+		})
+	}
+	return nil
 }
 
 func (x interpreter) throw(err error) error {

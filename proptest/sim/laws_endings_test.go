@@ -228,6 +228,27 @@ func cancelsStopEverything(c court) {
 	}
 }
 
+func cancelsWaitForFunctions(c court) {
+	for _, a := range where(c.attempts, c.holdsUpAStop) {
+		if r := c.runs[a.stay.RunID]; slices.ContainsFunc(r.changes, func(left change) bool {
+			return left.Change.Change == event.ChangeReleased && left.Offset > r.stop().Offset
+		}) {
+			c.objects(r.thread, "the host ends %s while %v hangs", r.id, a)
+		}
+	}
+}
+
+// holdsUpAStop reports whether a function hangs on a sound host when its run is stopped, and other work waits for that end.
+func (h *history) holdsUpAStop(a *attempt) bool {
+	r := h.runs[a.stay.RunID]
+	if a.end != hung || r.stop() == nil || r.end() == nil || r.stop().Epoch != a.stay.Epoch || h.disturbed(a.stay.host, a.began.at, r.end().seen.at) {
+		return false
+	}
+	return a.stay.Limit != nil || a.stay.ScheduledAt != 0 || slices.ContainsFunc(h.outcomes, func(o *outcome) bool {
+		return o.stay == a.stay && o.Op == program.OpDefer && o.failure == nil
+	})
+}
+
 // isBelow reports whether an attempt is in a descendant of a stopped run, and no later run has continued that work.
 func (h *history) isBelow(a *attempt, r *run, stop *change) bool {
 	rest, inside := strings.CutPrefix(string(a.stay.ThreadID), string(r.thread)+"/")

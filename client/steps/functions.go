@@ -1,0 +1,59 @@
+package steps
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// functions counts the calls of user code that can still have an effect, also those whose step has timed out.
+type functions struct {
+	mu      sync.Mutex
+	running int
+	onIdle  func()
+}
+
+// begin counts a call until its result is called for the first time.
+func (f *functions) begin() (end func()) {
+	f.change(func() { f.running++ })
+	return sync.OnceFunc(func() { f.change(func() { f.running-- }) })
+}
+
+// whenIdle calls fn as soon as nothing runs.
+func (f *functions) whenIdle(fn func()) { f.change(func() { f.onIdle = fn }) }
+
+func (f *functions) change(apply func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if apply(); f.running == 0 && f.onIdle != nil {
+		f.onIdle()
+	}
+}
+
+// lookEvery is the time between two reads of a cancelled run that waits for its functions.
+const lookEvery = 500 * time.Millisecond
+
+// awaitFunctions keeps a cancelled run while its functions run, if its end would let other work begin. The cluster ends the
+// run when the time of the cancel is over. A host that must stop does not wait.
+func (x *execution) awaitFunctions() {
+	ctx, cancel := context.WithCancel(x.host)
+	defer cancel()
+	x.functions.whenIdle(cancel)
+	x.goroutines.Go(func() {
+		select {
+		case <-x.overdue:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	for ctx.Err() == nil {
+		run, err := x.handle.Client().Run(ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
+		if err != nil || !run.CancelWaits {
+			return
+		}
+		_ = sleep.For(ctx, lookEvery) // the loop looks at ctx
+	}
+}

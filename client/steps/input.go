@@ -1,0 +1,80 @@
+package steps
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/client"
+)
+
+// FirstInput returns the RunAgentInput of the run that began the work, through any chain of questions and retries. Whoever
+// answers a question cannot change it. It is {} if that run had none. If somebody has deleted that run, the error is
+// [client.ErrNoFirstInput].
+func FirstInput(ctx context.Context) (input json.RawMessage, err error) {
+	s, err := scopeOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x := s.execution
+	if x.activity.enter(s, "") == nil { // the run does not leave its host during the read
+		defer x.activity.exit(s, "")
+	}
+	if !x.answersQuestion {
+		if input, err = inputOf(ctx); input == nil && err == nil {
+			input = json.RawMessage("{}")
+		}
+		return input, err
+	}
+	err = x.writer.retry(func(ctx context.Context) (err error) {
+		input, err = x.handle.Client().FirstInput(ctx, x.handle.Run().RunID)
+		return err
+	})
+	return input, err
+}
+
+// declaredInput returns the input of a [TypedAgent]. An answer gains the members of the first input that it lacks.
+func declaredInput(ctx context.Context) (json.RawMessage, error) {
+	own, err := inputOf(ctx)
+	if err != nil || !hasResume(own) {
+		return own, err
+	}
+	first, err := FirstInput(ctx)
+	if errors.Is(err, client.ErrNoFirstInput) { // the answer may repeat the input
+		s, _ := scopeOf(ctx) // inputOf has found it
+		s.execution.logger.Warn("runlog: an agent gets only the members of an answer", "error", err)
+		return own, nil
+	}
+	var all []string
+	answer := gjson.ParseBytes(own)
+	given := answer.Map()
+	for name, value := range gjson.ParseBytes(first).ForEach {
+		if name.Str != "messages" && !given[name.Str].Exists() {
+			all = append(all, name.Raw+":"+value.Raw)
+		}
+	}
+	for name, value := range answer.ForEach { // they come last, because the decoder ignores the case of names
+		all = append(all, name.Raw+":"+value.Raw)
+	}
+	return json.RawMessage("{" + strings.Join(all, ",") + "}"), err
+}
+
+// inputOf returns the RunAgentInput of the run of ctx, or nil.
+func inputOf(ctx context.Context) (input json.RawMessage, err error) {
+	s, err := scopeOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x := s.execution
+	if x.claimed != nil && x.claimed.Input != nil {
+		return x.claimed.Input, nil
+	}
+	err = x.writer.retry(func(ctx context.Context) (err error) {
+		input, err = readInput(ctx, x.handle.Client(), firstRun(x.handle.Run()))
+		return err
+	})
+	return input, err
+}
