@@ -91,7 +91,7 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
 
 /**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
- * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged`, `context_lost` or `callback_failed`.
+ * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged`, `context_lost`, `no_first_input` or `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -559,6 +559,8 @@ export interface AskOptions<Name = string> {
   limit?: { key: string; max: number };
   /** The run fails with `run_timeout` this long after its first host has got it. Sleeps count. At most 400 days. It needs a cluster with level 10. */
   timeoutMs?: number;
+  /** How long the run is kept after its end, or -1 for ever. By default, the retention of the cluster applies. */
+  retainMs?: number;
   parentRunId?: string;
   /** The run follows no other run of its thread. */
   newBranch?: boolean;
@@ -575,7 +577,7 @@ export interface AskOptions<Name = string> {
   signal?: AbortSignal;
 }
 
-export interface ScheduleOptions<Name = string> extends Pick<AskOptions<Name>, "agent" | "limit" | "priority" | "timeoutMs" | "metadata" | "signal"> {
+export interface ScheduleOptions<Name = string> extends Pick<AskOptions<Name>, "agent" | "limit" | "priority" | "timeoutMs" | "retainMs" | "metadata" | "signal"> {
   /** Five fields, such as `0 7 * * MON-FRI`. Or `@hourly`, `@daily`, `@weekly`, `@monthly`, or `@every 90s` with at least one second. */
   cron: string;
   /** A name such as `Europe/Berlin`. Default: `UTC`. */
@@ -598,8 +600,16 @@ export interface Schedule extends Omit<ScheduleOptions, "signal"> {
 
 /** What the agent of `serve` gets. */
 export interface ServeContext<Input = Record<string, any>, M = LooseMessage> extends RecordContext {
-  /** What the run was created with. */
+  /**
+   * What the run was created with. For a declared agent, an answer to a question also has the members of `firstInput` that it lacks,
+   * except `messages`. Whoever answers can replace them.
+   */
   readonly input: Input;
+  /**
+   * The input of the run that began the work, through any chain of questions and retries. Whoever answers cannot change it, so take
+   * amounts and recipients from here. If somebody has deleted that run, reading it throws `no_first_input`.
+   */
+  readonly firstInput: Input;
   /** The branch of the conversation up to the question, as AG-UI messages. */
   readonly messages: M[];
   /** The run whose `call` has created this one. It gets what the agent returns. */
@@ -741,6 +751,8 @@ export type RunDetails = {
   retainMs?: number;
   grammar: "strict" | "lenient";
   cancelRequested?: boolean;
+  /** The run is cancelled, and its host waits for running functions before it ends it. */
+  cancelWaits?: boolean;
   /** What has requested the end of the run, if no client has. */
   stoppedBy?: "timeout" | "caller" | "expiry";
   /** Of a child from `defer`: its option `on`. */

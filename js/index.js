@@ -118,7 +118,8 @@ export class Runlog extends PageClient {
       return this._tenant.received({ messages: await steps.completed(messages), interrupts });
     });
     const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, scheduledAt, agent, metadata, tail: hold.tail, history, ...steps.context() };
-    const start = () => (typeof source === "function" ? steps.call(steps.spans.around(source), async () => ({ ...context, ...(await more?.(steps)) })) : source);
+    const complete = async () => Object.defineProperties(context, Object.getOwnPropertyDescriptors((await more?.(steps)) ?? {})); // a getter may throw
+    const start = () => (typeof source === "function" ? steps.call(steps.spans.around(source), complete) : source);
     const done = recordRun(this._nodes, hold, steps, start, { ...options, maxCutOffs, tenant: this._tenant }).finally(() => {
       unfollow();
       drop(hold);
@@ -170,7 +171,7 @@ export class Runlog extends PageClient {
     if (typeof answer !== "function") throw wrong(`the first argument of ${method}`, "a function", answer);
     if (typeof given !== "object") throw wrong(`the second argument of ${method}`, "an object with options", given);
     const { agent: named, prefix, ...options } = checkOptions(method, given);
-    const agent = agentOf(named), result = options.result ?? isDeclared(named);
+    const agent = agentOf(named), declared = isDeclared(named), result = options.result ?? declared;
     const concurrency = options.concurrency ?? 1000, idleMs = options.idleMs ?? Infinity;
     for (const [option, ms] of Object.entries({ leaseMs: this.#settings.leaseMs, takeoverMs: this._takeoverMs })) {
       if (typeof ms === "number" && !Number.isFinite(ms)) throw wrong(option, "a finite number of milliseconds", ms);
@@ -178,7 +179,7 @@ export class Runlog extends PageClient {
     checkTakeover(options.onTakeover);
     if (concurrency !== Infinity) checkCount("concurrency", concurrency);
     checkDuration("idleMs", idleMs);
-    return { ...options, agent, prefix: this._tenant.inCluster(prefix ?? ""), concurrency, idleMs, result };
+    return { ...options, agent, prefix: this._tenant.inCluster(prefix ?? ""), concurrency, idleMs, result, declared };
   }
 
   /**
@@ -226,7 +227,7 @@ export class Runlog extends PageClient {
   async check(agent, given) {
     if (typeof (given ?? {}) !== "object") throw wrong("the second argument of check", "an object with options", given);
     const options = checkOptions("check", given);
-    return check(this.#client, agent, { ...options, agent: agentOf(options.agent) });
+    return check(this.#client, agent, { ...options, agent: agentOf(options.agent), declared: isDeclared(options.agent) });
   }
 
   /** @param {{ withinMs?: number }} [options] */

@@ -44,6 +44,8 @@ export interface CrashTestOptions {
   answer?: (interrupt: Question) => unknown;
   /** The agents of children, by their names. A function is called for each host, and lets them report effects. */
   agents?: Record<string, Agent> | ((effect: Effect) => Record<string, Agent>);
+  /** Treats the agent and its children as declared agents: after an answer, `run.input` keeps the members of the first input. */
+  declared?: boolean;
   /** How many runs are tested at the same time. Set it to 1 if they share something, such as a database. Default: 8. */
   concurrency?: number;
   /** How long one run may work, without its sleeps. Default: 30000. */

@@ -1,7 +1,7 @@
 // `check` tries new code on the records of open runs.
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { runlog } from "../index.js";
+import { defineAgent, runlog } from "../index.js";
 import { testCluster } from "../testing.js";
 import { provideBinary } from "./stage.js";
 
@@ -80,4 +80,16 @@ describe("check", { concurrency: true }, () => {
   });
 
   it("stops at its signal", () => assert.rejects(cluster.log.check(shop(() => new Promise(() => {})), { agent: "shop", signal: AbortSignal.timeout(50) }), { name: "TimeoutError" }));
+});
+
+it("gives a declared agent its inputs after an answer", async () => {
+  const agent = defineAgent("refunds"), host = runlog(cluster.url), threadId = "refund";
+  /** @type {Agent} */
+  const refund = async (run) => (run.input.resume ? run.sleep(`${run.input.order} ${run.firstInput.order}`, 3_600_000) : run.interrupt("ok"));
+  void host.serve(refund, { agent });
+  await assert.rejects(host.result((await host.ask({ order: 7 }, { threadId, agent: agent.name })).runId), { code: "not_completed" });
+  await host.ask({ resume: [{ interruptId: "ok", status: "resolved" }] }, { threadId });
+  await cluster.skip(0);
+  await host.drain();
+  assert.deepEqual(await cluster.log.check(refund, { agent }), { checked: 1, diverged: [] });
 });

@@ -113,6 +113,15 @@ describe("a correct agent", { concurrency: 3 }, () => {
     assert.deepEqual(await crashTest((effect) => (run) => run.step("mail", () => effect("mail"), { repeat: false })), { points: 4 });
   });
 
+  it("keeps the input of a declared agent after an answer", async () => {
+    const orders = new Set();
+    await crashTest(() => async (run) => {
+      orders.add(run.input.order).add(run.firstInput.order);
+      if (!run.input.resume) run.interrupt("ok");
+    }, { input: { order: 7 }, answer: () => true, declared: true });
+    assert.deepEqual([...orders], [7]);
+  });
+
   it("keeps the new path of changed beside a parallel step", async () => {
     assert.deepEqual(await crashTest(() => (run) => Promise.all([run.changed("new"), run.step("other", () => {})])), { points: 7 });
   });

@@ -50,3 +50,8 @@ it("names mistakes", async () => {
   await assert.rejects(wrongly("s", {}, { cron: "0 0 30 2 *" }), { code: "bad_request" });
   await assert.rejects(wrongly(undefined, {}, { cron: "@daily" }), /the id/);
 });
+
+it("takes a retention for its runs", async () => {
+  assert.equal((await log.schedule("brief", {}, { cron: "@daily", retainMs: 0 })).retainMs, 0);
+  await log.unschedule("brief");
+});

@@ -4,7 +4,7 @@ import { copiesOf } from "../cluster/copies.js";
 import { filterQuery } from "../cluster/filter.js";
 import { checkEvents } from "../cluster/foreign.js";
 import { readBranch, readThread } from "../cluster/history.js";
-import { Level, endingsLevel, jobsLevel, retriesLevel } from "../cluster/level.js";
+import { Level, changesLevel, endingsLevel, jobsLevel, retriesLevel } from "../cluster/level.js";
 import { list } from "../cluster/lists.js";
 import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
@@ -77,6 +77,7 @@ export class PageClient {
       priority: priorityOf(members.priority), timeoutMs: timeoutOf("timeoutMs", members.timeoutMs),
     };
     await this._level.need(jobsLevel, "schedule", signal);
+    if (members.retainMs !== undefined) await this._level.need(changesLevel, "retainMs of a schedule", signal);
     return this._tenant.received(await this._nodes.json(path, { method: "PUT", json, signal }));
   }
 

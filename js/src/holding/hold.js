@@ -1,7 +1,8 @@
 import { headersOf } from "../cluster/appends.js";
-import { blockedMs, isTransient, runPath } from "../cluster/nodes.js";
+import { blockedMs, isTransient, readRun, runPath } from "../cluster/nodes.js";
 import { CallInDoubt } from "../cluster/rejections.js";
 import { RunlogError, fallback, hasCode } from "../error.js";
+import { pause } from "../platform/pause.js";
 import { sharedController } from "../platform/signals.js";
 import { Alignment } from "../sources/alignment.js";
 import { Clock } from "./clock.js";
@@ -25,6 +26,8 @@ import { batches } from "./written.js";
 
 /** Each epoch has one writer, so all hosts can use the same producer name. */
 const producer = "runlog-js";
+/** The time between two reads of a cancelled run that waits for its functions. */
+const lookMs = 500;
 
 /**
  * Hold is a run whose lease this process has. It appends events in order and each of them once, also if answers get
@@ -35,6 +38,10 @@ export class Hold {
   #appends;
   #stop = sharedController();
   #abandon = sharedController();
+  /** Aborts when nothing is left to wait for after a cancel. */
+  #mayEnd = new AbortController();
+  /** Whether the run is cancelled, and still needs its lease. */
+  awaitsFunctions = false;
   /** @type {Promise<unknown>} */
   #last = Promise.resolve(); // the requests of a hold follow one another
   #requests = 0; // that wait or run
@@ -147,6 +154,21 @@ export class Hold {
   /** @param {RunlogError} why */
   stop(why) {
     this.#stop.abort(why);
+    if (hasCode(why, "released")) this.#mayEnd.abort(why);
+  }
+
+  /**
+   * awaitFunctions keeps a cancelled run while its functions run, if its end would let other work begin. The cluster ends the run
+   * when the time of the cancel is over. A host that gives the run up does not wait.
+   * @param {Promise<unknown>} returned
+   */
+  async awaitFunctions(returned) {
+    const { signal } = this.#mayEnd, end = () => this.#mayEnd.abort();
+    const waits = () => readRun(this.#nodes, this.runId, { signal, patienceMs: Math.max(this.leaseMs, 5000) }).then((run) => run.cancelWaits, () => false);
+    returned.then(end, end);
+    this.awaitsFunctions = true;
+    await this.#storeLast(); // the cluster may end the run before this host does
+    while (!signal.aborted && (await waits())) await pause(lookMs, signal);
   }
 
   /** replay says that the next events are the run from its first event on. */
@@ -190,8 +212,12 @@ export class Hold {
     const init = { headers: { "Run-Epoch": String(this.epoch) }, ...this.lastRequest };
     // If this request fails, the lease expires, and the cluster counts a takeover.
     if (this.wake) return void (await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake, patienceMs: Math.max(this.leaseMs, 5000) }));
-    await (this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {})); // the release matters more
+    await this.#storeLast();
     await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
+  }
+
+  #storeLast() {
+    return (this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {})); // the release matters more
   }
 
   /**

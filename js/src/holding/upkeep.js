@@ -73,7 +73,7 @@ export class Upkeep {
    * @param {number} ms
    */
   async #renew(ms) {
-    const holds = this.#keeper.holds().filter((hold) => !hold.signal.aborted);
+    const holds = this.#keeper.holds().filter((hold) => !hold.signal.aborted || hold.awaitsFunctions);
     if (holds.length === 0) return;
     const sentAt = performance.now();
     try {

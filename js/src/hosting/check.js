@@ -12,6 +12,7 @@ import { checkCount, wrong } from "../options/checks.js";
 import { pause } from "../platform/pause.js";
 import { abortWith, sharedController } from "../platform/signals.js";
 import { textOf } from "../steps/errors.js";
+import { inputsOf } from "./inputs.js";
 /** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
 
 /** @typedef {Checked["diverged"][number]} Diverged */
@@ -29,12 +30,12 @@ const patienceMs = 30_000;
  * check calls an agent for the open runs. index.d.ts describes it.
  * @param {Client} log
  * @param {(context: any) => unknown} agent
- * @param {CheckOptions} options
+ * @param {CheckOptions & { declared: boolean }} options
  * @returns {Promise<Checked>}
  */
 export async function check(log, agent, options) {
   if (typeof agent !== "function") throw wrong("the first argument of check", "a function", agent);
-  const { signal } = options, max = options.max ?? Infinity;
+  const { signal, declared } = options, max = options.max ?? Infinity;
   if (max !== Infinity) checkCount("max", max);
   signal?.throwIfAborted();
   const stop = sharedController(), unfollow = abortWith(signal, stop);
@@ -46,7 +47,7 @@ export async function check(log, agent, options) {
     for await (const run of runs) {
       stop.signal.throwIfAborted();
       await new Promise((goOn) => {
-        verdicts.push(replay(log, agent, run, stop.signal, () => void pause(laneMs).then(goOn)).catch((error) => stop.abort(error)).finally(() => goOn(undefined)));
+        verdicts.push(replay(log, agent, run, { signal: stop.signal, declared }, () => void pause(laneMs).then(goOn)).catch((error) => stop.abort(error)).finally(() => goOn(undefined)));
       });
     }
   };
@@ -80,11 +81,11 @@ async function* openRuns(log, { agent, prefix, max, signal }) {
  * @param {Client} log
  * @param {(context: any) => unknown} agent
  * @param {RunInfo} run
- * @param {AbortSignal} signal
+ * @param {{ signal: AbortSignal, declared: boolean }} options
  * @param {() => void} onCall is called when the run is read
  * @returns {Promise<Diverged | undefined>}
  */
-async function replay(log, agent, run, signal, onCall) {
+async function replay(log, agent, run, { signal, declared }, onCall) {
   if (run.tail === 0) return undefined;
   const { _nodes: nodes, _tenant: tenant } = log;
   const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal }) : run;
@@ -96,12 +97,13 @@ async function replay(log, agent, run, signal, onCall) {
   const { runId, done } = log._start(hold, agent, { signal }, async (steps) => {
     if (!steps.used) throw new RunlogError("released", "the run has no steps"); // an agent that returns events would begin its work
     const [input = {}, messages] = await Promise.all([readInput(nodes, hold), readMessages(nodes, hold)]);
-    const context = { takenOver: true, input, messages: await steps.completed(messages), callerRunId: tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus };
+    const inputs = await inputsOf(nodes, hold, input, declared);
+    const context = { takenOver: true, messages: await steps.completed(messages), callerRunId: tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus };
     const end = performance.now() + patienceMs;
     timer = setInterval(() => (steps.missing === undefined || performance.now() > end) && hold.stop(new RunlogError("released", "the check is over")), laneMs);
     called = steps;
     onCall();
-    return context;
+    return Object.assign(inputs, context);
   });
   const { error } = await done.finally(() => clearInterval(timer));
   if (!called) return error && !hasCode(error, "released", "run_not_found", "run_deleted") ? Promise.reject(error) : undefined;

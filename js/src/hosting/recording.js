@@ -40,7 +40,7 @@ export async function recordRun(nodes, hold, steps, agent, options) {
   } catch (error) {
     steps.forbid();
     called.then((source) => iterate(source).return?.()).catch(() => {});
-    return leave(nodes, hold, error);
+    return leave(nodes, hold, error, steps.used ? steps.functionsReturned() : called);
   }
   steps.forbid();
   settled.then(() => (steps.remains.returnsEvents = true), () => {});
@@ -116,7 +116,7 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
     }
     queue.end();
   };
-  void read(); // an agent that does not listen to the signal may never end
+  const reading = read(); // an agent that does not listen to the signal may never end
 
   try {
     for (let events; (events = await queue.take()).length > 0; ) await hold.append(events);
@@ -130,8 +130,8 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   } catch (error) {
     queue.fail(error);
     Promise.resolve(iterator?.return?.()).catch(() => {});
-    if (!hold.signal.aborted && isRefusedEvent(error)) return fail(hold, error).catch((e) => leave(nodes, hold, e));
-    return leave(nodes, hold, error);
+    if (!hold.signal.aborted && isRefusedEvent(error)) return fail(hold, error).catch((e) => leave(nodes, hold, e, reading));
+    return leave(nodes, hold, error, reading);
   } finally {
     unfollow();
   }
@@ -180,10 +180,12 @@ const appendUnlessRefused = (hold, events) => hold.appendWhole(events.map(write)
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {unknown} error
+ * @param {Promise<unknown>} returned settles when the code of the run can have no further effect
  * @returns {Promise<Outcome>}
  */
-async function leave(nodes, hold, error) {
+async function leave(nodes, hold, error, returned) {
   if (hasCode(error, "cancelled")) {
+    await hold.awaitFunctions?.(returned); // the hold can be from an older copy of this package
     await hold.release(0).catch(() => {}); // the cluster closes what is open
     const run = await ended(nodes, hold), { status, tail } = run; // the agent's own end may have been on its way
     return timeoutIn(run) ?? { status: status === "completed" || status === "waiting" || status === "failed" ? status : "cancelled", tail };

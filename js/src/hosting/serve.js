@@ -6,12 +6,13 @@ import { drop } from "../holding/leases.js";
 import { Seats } from "../holding/seats.js";
 import { pause, turn } from "../platform/pause.js";
 import { onAbort, shared } from "../platform/signals.js";
+import { inputsOf } from "./inputs.js";
 /** @import { Claimed, Claims } from "../holding/claims.js" */
 /** @import { Client, Hold, ServeContext, ServeOptions } from "../types.js" */
 
 /**
  * @typedef {(context: ServeContext) => any} Agent
- * @typedef {ServeOptions & { concurrency: number, idleMs: number }} Options
+ * @typedef {ServeOptions & { concurrency: number, idleMs: number, declared: boolean }} Options
  */
 
 /** How long a claim waits for a run. It is short, so that a host soon leaves a node that hangs. */
@@ -137,13 +138,14 @@ export class Serving {
    */
   async #answer(hold, run) {
     const nodes = this.#log._nodes, agent = this.#agent, { tail } = hold;
-    const { onTakeover, onEnd, result } = this.#options;
+    const { onTakeover, onEnd, result, declared } = this.#options;
     const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
     const { runId, threadId, done } = this.#log._start(hold, agent, { input, onTakeover, result }, async (steps) => {
       const messages = await steps.completed(run.messages ?? (await readMessages(nodes, hold)));
       const { metadata = {} } = run.metadata ? run : await readRun(nodes, run.runId, { signal: hold.signal, patienceMs: Infinity });
+      const inputs = await inputsOf(nodes, hold, input, declared);
       hold.signal.throwIfAborted();
-      return { takenOver: tail > 1, input, messages, metadata, agent: run.agent, callerRunId: this.#log._tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus };
+      return Object.assign(inputs, { takenOver: tail > 1, messages, metadata, agent: run.agent, callerRunId: this.#log._tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus });
     });
     const outcome = await done;
     (async () => onEnd?.({ runId, threadId, ...outcome }))().catch((error) => console.error("runlog: onEnd failed:", error));

@@ -13,7 +13,7 @@ const invoke = /** @type {const} */ (["noRepeat", "toolTimeoutMs", "allowUntrust
 export const optionNames = /** @type {const} */ ({
   runlog: client,
   record: ["runId", "threadId", "input", "onTakeover", "result", "waitMs", "onBusy", "parentRunId", "metadata", "leaseMs", "takeoverMs", "signal"],
-  ask: ["key", "runId", "threadId", "onBusy", "agent", "startAt", "limit", "timeoutMs", "parentRunId", "newBranch", "metadata", "takeoverMs", "keepWaiting", "priority", "signal"],
+  ask: ["key", "runId", "threadId", "onBusy", "agent", "startAt", "limit", "timeoutMs", "retainMs", "parentRunId", "newBranch", "metadata", "takeoverMs", "keepWaiting", "priority", "signal"],
   retry: ["force", "signal"],
   serve: ["prefix", "agent", "concurrency", "idleMs", "onTakeover", "result", "onEnd", "signal"],
   handler: ["workMs", "withinMs", "prefix", "agent", "concurrency", "idleMs", "onTakeover", "result", "onEnd"],
@@ -33,7 +33,7 @@ export const optionNames = /** @type {const} */ ({
   interrupts: ["prefix", "threadId", "agent", "status", "signal"],
   changes: ["from", "prefix", "threadPrefix", "edits", "signal"],
   sync: ["from", "prefix", "threadPrefix", "signal"],
-  schedule: ["cron", "zone", "paused", "agent", "limit", "priority", "timeoutMs", "metadata", "signal"],
+  schedule: ["cron", "zone", "paused", "agent", "limit", "priority", "timeoutMs", "retainMs", "metadata", "signal"],
   schedules: ["prefix", "signal"],
   unschedule: ["signal"],
   patchRun: ["metadata", "retainMs", "signal"],
@@ -71,7 +71,7 @@ export const optionNames = /** @type {const} */ ({
 /** @typedef {keyof typeof optionNames} Taker a function with options, or an option with members */
 
 /** Further names that are no mistakes. The cluster reads those of `ask`, and `connect` gets the second argument of `fetch`. @type {Partial<Record<Taker, string[]>>} */
-const tolerated = { ask: ["grammar", "retainMs"], connect: ["method", "headers", "body", "credentials", "cache", "mode"] };
+const tolerated = { ask: ["grammar"], connect: ["method", "headers", "body", "credentials", "cache", "mode"] };
 
 /** What other systems and our other packages call an option. A key begins with the option. Case and units do not count. */
 const foreignNames = {

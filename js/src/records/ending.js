@@ -1,4 +1,5 @@
 import { RunlogError } from "../error.js";
+import { refusalIn } from "./failure.js";
 
 /**
  * @typedef {{ provider?: string, model?: string } & Record<string, string | number | undefined>} Usage
@@ -30,7 +31,7 @@ export function finishedEvent({ runId, threadId }, notes, usage) {
  * @param {Usage[]} [usage]
  */
 export function errorEvent(error, usage = []) {
-  const { message, code } = error instanceof RunlogError ? error : { message: "The agent failed.", code: "agent_failed" };
+  const { message, code } = error instanceof RunlogError ? error : { message: refusalIn(error) ?? "The agent failed.", code: "agent_failed" };
   return { type: "RUN_ERROR", message, code, ...(usage.length > 0 && { usage }) };
 }
 

@@ -1,4 +1,5 @@
 // What records keep of an exception, and the error that each host makes from that.
+import { hasCode } from "../error.js";
 import { interruptedResult, timeoutCode } from "../events.js";
 import { StepFailed, StepInterrupted, cut, stackOf, textOf } from "../steps/errors.js";
 /** @import { Finished } from "../types.js" */
@@ -9,12 +10,15 @@ import { StepFailed, StepInterrupted, cut, stackOf, textOf } from "../steps/erro
  * @property {string} message
  * @property {string | number} [code]
  * @property {number} [status]
+ * @property {string} [refusal] a text of runlog itself, so readers may see it
  * @property {Record<string, unknown>} [members] its other members that are numbers, booleans or short texts
  * @typedef {Pick<Finished, "error" | "stack" | "cause" | "code" | "runId" | "by">} Failure
  */
 
 /** The step that an error stands for. @type {WeakMap<object, string>} */
 const steps = new WeakMap();
+/** The `refusal` of the cause that an error stands for. @type {WeakMap<object, string>} */
+const refusals = new WeakMap();
 
 const maxBlamed = 100;
 const maxWrapped = 10_000;
@@ -47,6 +51,15 @@ export function agentFailureOf(error) {
 }
 
 /**
+ * refusalIn returns the text with which runlog itself has made an agent fail, also in a step or in a child.
+ * @param {unknown} error
+ */
+export function refusalIn(error) {
+  const { failure } = agentFailureOf(error);
+  return (failure.cause ?? failure).refusal;
+}
+
+/**
  * errorOf returns what a step throws that has failed or was interrupted.
  * @param {Finished} record
  * @param {{ name: string, call?: unknown }} step
@@ -66,10 +79,11 @@ export function errorOf(record, { name, call }) {
  * @param {Cause} cause
  * @param {string} [stack]
  */
-export function standInFor({ name = "Error", message, code, status, members }, stack) {
+export function standInFor({ name = "Error", message, code, status, members, refusal }, stack) {
   const error = new (builtIn.find((type) => type.name === name) ?? Error)(message);
   Object.defineProperty(error, "name", { value: name, writable: true, configurable: true });
   error.stack = stack ?? String(error);
+  if (refusal) refusals.set(error, refusal);
   return Object.assign(error, members, code !== undefined && { code }, status !== undefined && { status });
 }
 
@@ -129,6 +143,7 @@ function causeOf(error) {
       message: cut(typeof message === "string" ? message : textOf(error)),
       code: typeof code === "string" ? cut(code) : Number.isFinite(code) ? code : undefined,
       status: Number.isSafeInteger(status) ? status : undefined,
+      refusal: hasCode(error, "too_large") ? cut(error.message) : refusals.get(error),
       members: members.length > 0 ? Object.fromEntries(members.slice(0, maxMembers)) : undefined,
     };
   } catch {

@@ -4,6 +4,7 @@ import { errorOf } from "../records/failure.js";
 import { storeCutOff, storeError, storeInterruption, storeRetry, storeValue } from "../records/record.js";
 import { Timeout } from "../runtime/timeout.js";
 import { Attempt } from "./attempt.js";
+import { Count } from "./count.js";
 import { StepFailed, keepThrown, unstoredCode } from "./errors.js";
 import { delayOf, triesAgain } from "./retry.js";
 import { Scope } from "./scope.js";
@@ -27,8 +28,10 @@ const longName = 10_000;
 export class Runner {
   #parts;
   #attempts = 0;
-  /** The number of functions of steps that run. */
+  /** The number of attempts that wait for their function. */
   working = 0;
+  /** The functions that have not returned, also after their signal has aborted. */
+  functions = new Count();
   /** The ids of the calls whose tools run, or ran when the work was stopped. @type {Set<string>} */
   calls = new Set();
   /** The attempts that run, or ran when the work was stopped. @type {Set<Attempt>} */
@@ -131,7 +134,7 @@ export class Runner {
     if (call) this.calls.add(call.id);
     try {
       timeout?.start();
-      const value = await inner.run(() => steps.spans.inAttempt(name, () => work?.(attempt)));
+      const value = await inner.run(() => steps.spans.inAttempt(name, () => this.#call(() => work?.(attempt))));
       timeout?.stop();
       steps.end(inner, "returned");
       if (inner.hasSteps) await inner.order.replayed();
@@ -146,6 +149,16 @@ export class Runner {
       journal.addUsage(attempt.cost.usage);
       await place.take();
       one.context = watch?.context.end(name);
+    }
+  }
+
+  /** @param {() => unknown} work */
+  async #call(work) {
+    this.functions.up();
+    try {
+      return await work();
+    } finally {
+      this.functions.down();
     }
   }
 

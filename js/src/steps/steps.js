@@ -395,6 +395,11 @@ export class Steps {
     return this.#outbox.drained();
   }
 
+  /** functionsReturned resolves when no function of a step runs. */
+  functionsReturned() {
+    return this.#runner.functions.zero();
+  }
+
   get #hasRunning() {
     return this.#running.size + this.#activity.replaying.size > 0;
   }

@@ -77,7 +77,7 @@ export class Waiter {
   async #call(task, call, begun) {
     const { hold: { clock }, tenant, waits } = this.#parts;
     const started = await waits.look(begun.then(([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call))));
-    if (call.defer) return this.#store(task, typeof started.error === "string" ? { error: started.error } : { value: null });
+    if (call.defer) return this.#store(task, typeof started.error === "string" ? { error: started.error, cause: started.cause } : { value: null });
     const { child = started } = await waits.wait(task, { call: started.key }, started.ended ? endOf(started, clock) : undefined);
     const { value = null, error, cause, code, runId } = child;
     return this.#store(task, typeof error === "string" ? { error, cause, code, runId: tenant.inProgram(runId) } : { value });

@@ -8,7 +8,7 @@ import { Trial } from "./trial.js";
 
 /** @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./report.js").Report }>} Run runs a trial to its end */
 
-const optionNames = ["input", "answer", "agents", "concurrency", "timeoutMs"];
+const optionNames = ["input", "answer", "agents", "concurrency", "timeoutMs", "declared"];
 const scriptAdvice = "The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes.";
 const rulesAdvice = "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that later code reads? " +
   "Does code outside steps use the clock, a random number, or an order that changes? Does a step use fetchFor(run) in place of fetchFor(step)?";

@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
+import { completed } from "../hosting/inputs.js";
 import { wrong } from "../options/checks.js";
 import { isSource } from "../sources/source.js";
 import { textOf } from "../steps/errors.js";
@@ -188,6 +189,7 @@ export class Trial {
     host.take(run, this.log.holder, name);
     const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
     this.seen.set(run.runId, seen);
+    if (this.#subject.declared) Object.assign(run, { input: completed(run.input, run.firstInput) });
     const result = await current.run({ trial: this, host }, /** @type {Agent} */ (agents.get(name)), run);
     if (typeof result === "function" && name !== undefined) this.#broken ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
     /** @type {Steps} */
