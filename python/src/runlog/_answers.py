@@ -78,7 +78,7 @@ _TextsOfRun = Literal["runId", "threadId", "agent", "grammar", "priority", "stop
 _OtherRuns = Literal["parentRunId", "callerRunId", "retryOf", "firstRunId", "takenBy"]
 _Times = Literal["startedAt", "updatedAt", "endedAt", "startAt", "scheduledAt", "timeoutAt"]
 _Numbers = Literal["epoch", "tail", "terminalOffset", "pendingInterrupts", "takeoverMs", "timeoutMs", "retainMs"]
-_Flags = Literal["ended", "cancelRequested", "forced", "keepWaiting", "skipped"]
+_Flags = Literal["ended", "cancelRequested", "cancelWaits", "forced", "keepWaiting", "skipped"]
 _Objects = Literal["lease", "createdBy", "error", "limit", "metadata", "open", "summary", "wait"]
 
 

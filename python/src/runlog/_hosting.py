@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import time
 from contextvars import copy_context
 from dataclasses import dataclass, field
 from typing import Any
@@ -10,7 +11,7 @@ from ._cluster._appends import Appends
 from ._cluster._copies import Copies
 from ._cluster._levels import DAILY_WORK, JOBS, Levels
 from ._cluster._nodes import Nodes, run_path
-from ._cluster._reading import find_run
+from ._cluster._reading import find_run, read_first_input
 from ._cluster._tenant import Tenant
 from ._errors import RUN_TIMEOUT, RunlogError, original_of
 from ._events import CANCELLED, NEEDS, Json, result_event, step_record
@@ -27,9 +28,10 @@ from ._runtime._threads import watch_threads
 from ._steps._execution import Execution
 from ._steps._skips import Skips
 from ._steps._waits import Waits
-from ._values._annotations import to_json
+from ._typed import written_result
 
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
+_LOOK_TIME = 0.5  # between two looks at a stopped run whose code has not returned
 
 
 @dataclass(frozen=True)
@@ -96,10 +98,11 @@ class Hosting:
             if work.done() and not work.cancelled():
                 return work.result()
         except asyncio.CancelledError:
+            self._hold.functions.abandon()
             await uninterrupted(self._leave(work))
             raise
         else:
-            return await uninterrupted(self._leave(work))
+            return await uninterrupted(self._leave(work), hurry=self._hold.functions.abandon)
         finally:
             self._hold.stop(RunlogError("run_ended"))
             self._host.skips.forget(self._hold)
@@ -176,6 +179,8 @@ class Hosting:
             hold.created_by = (await find_run(self._nodes, hold.first_run_id) or {}).get("createdBy")
         if hold.metadata is None:
             hold.metadata = (await find_run(self._nodes, hold.run_id) or {}).get("metadata") or {}
+        if journal.has_answers:
+            journal.first_input = await read_first_input(self._nodes, hold.run_id)
         execution = Execution(self._nodes, self._host.levels, hold, self._writer, journal, await self._branch())
         execution.result_is_stored |= self._host.shows_result
         execution.verdict.on_divergence = self._stop_diverged
@@ -197,7 +202,8 @@ class Hosting:
         interrupts = event["outcome"]["interrupts"] if "outcome" in event else []
         if any(NEEDS in interrupt.get("metadata", ()) for interrupt in interrupts):
             await self._host.levels.require(DAILY_WORK, "who may answer a question")
-        returned = None if interrupts or not execution.result_is_stored else to_json(execution.for_caller(result))
+        is_stored = execution.result_is_stored and not interrupts
+        returned = written_result(execution.for_caller(result), execution.declared) if is_stored else None
         records = []
         if returned is not None and self._host.shows_result:  # a caller gets this, too
             event["result"] = returned
@@ -227,7 +233,9 @@ class Hosting:
         tasks = {work, *(self._execution.progress.tasks if self._execution else ())}
         for task in tasks:
             task.cancel()
-        await asyncio.wait(tasks, timeout=self._hold.cleanup_time)
+        began = time.monotonic()
+        while tasks and (left := began + self._hold.cleanup_time - time.monotonic()) > 0:
+            _, tasks = await asyncio.wait(tasks, timeout=min(left, _LOOK_TIME))  # the end of a drain shortens the time
 
         run_id, reason = self._hold.run_id, self._hold.stopped.result()
         if reason.code in ("fenced", "producer_fenced"):
@@ -239,6 +247,9 @@ class Hosting:
                     return Outcome(run_id, "released", error=reason)
                 await self._leases.last_requests.send(self._fail(reason))
             return Outcome(run_id, "failed", error=reason)
+        if reason.code == "cancelled" and self._execution:
+            self._answer_calls(self._execution)
+            await self._await_functions(self._execution, work)
         ended = reason.code in ("run_ended", "run_deleted")
         run: Json = {}
         with contextlib.suppress(RunlogError, asyncio.TimeoutError):
@@ -248,6 +259,31 @@ class Hosting:
         if "cancelled" in (run.get("status"), reason.code):
             return Outcome(run_id, "cancelled")
         return Outcome(run_id, "ended" if ended else "released", error=None if reason.code == "released" else reason)
+
+    def _answer_calls(self, execution: Execution) -> None:
+        """After a cancel, the cluster closes only the calls of this run. An approved call belongs to an earlier one."""
+        calls, retried = execution.calls, execution.journal.retried_calls
+        closed = {call_id for call_id, has_result in calls.items() if has_result or call_id not in retried}
+        for call_id in sorted(execution.begun_calls - closed):
+            self._writer.add_after_stop(result_event(call_id, CANCELLED, {"interrupted": True}))
+
+    async def _await_functions(self, execution: Execution, work: asyncio.Task[Outcome]) -> None:
+        """Keeps a cancelled run while its functions run, if its end would let other work begin."""
+        if not execution.journal.begun and not work.done():  # an agent without steps is its only function
+            end = self._hold.functions.begin()
+            work.add_done_callback(lambda _: end())
+        if not (returned := self._hold.functions.returned()).done():
+            looking = asyncio.create_task(self._while_cancel_waits())
+            try:
+                await asyncio.wait([returned, looking], return_when=asyncio.FIRST_COMPLETED)
+            finally:
+                looking.cancel()
+
+    async def _while_cancel_waits(self) -> None:
+        """The cluster ends the run when the time of the cancel is over."""
+        with contextlib.suppress(RunlogError):
+            while (await self._nodes.read(run_path(self._hold.run_id))).get("cancelWaits"):
+                await asyncio.sleep(_LOOK_TIME)
 
     async def _give_back(self, reason: RunlogError) -> bool:
         """Leaves a run whose records this code cannot follow to other hosts. It returns False if the run must fail."""
@@ -268,12 +304,6 @@ class Hosting:
         if reason.code == "released" and self._execution:
             record = {"released": True} | ({"cutOff": True} if self._hold.is_cut_off else {})
             self._writer.add_after_stop(step_record(record))  # the next host does not count this one as a death
-        if reason.code == "cancelled" and self._execution:
-            # The cluster closes only the calls of this run. An approved call belongs to an earlier one.
-            calls, retried = self._execution.calls, self._execution.journal.retried_calls
-            closed = {call_id for call_id, has_result in calls.items() if has_result or call_id not in retried}
-            for call_id in sorted(self._execution.begun_calls - closed):
-                self._writer.add_after_stop(result_event(call_id, CANCELLED, {"interrupted": True}))
         await self._writer.drain()
         if self._hold.claim and reason.code not in ("released", "cancelled"):
             return {}  # the lease expires. After a release, a claim would get the run and the error again at once

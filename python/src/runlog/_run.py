@@ -1,6 +1,7 @@
 """A run, as its agent sees it."""
 
 import asyncio
+import copy
 import functools
 import inspect
 import os
@@ -12,7 +13,9 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, TypedDict, TypeVar, cas
 from ._answers import EndStatus, History, Message, UsageSoFar
 from ._asking import Limit, checked_limit
 from ._cluster._history import read_questions_before
+from ._cluster._nodes import logger
 from ._cluster._tenant import Tenant
+from ._errors import RunlogError
 from ._events import Json, needs_metadata, with_metadata, without_none
 from ._options import with_checked_methods
 from ._retry import Backoff, Retry
@@ -51,6 +54,7 @@ else:
     RunInput, _Messages = TypeVar("RunInput"), list[Message]
 
 _REFUSAL_TIME = 0.02  # a thread that catches all exceptions in a loop must not spin
+_WHY_UNKNOWN = "the run that began this work is deleted, this credential may not read it, or the node is too old"
 _USUAL_OPTIONS = {is_exact: Options(keeps_types=True, is_exact=is_exact) for is_exact in (False, True)}
 
 
@@ -100,7 +104,6 @@ class Run(Generic[RunInput]):
 
     def __init__(self, execution: Execution, tenant: Tenant | None = None) -> None:
         self._execution, self._tenant = execution, tenant or Tenant()
-        self._declared: AnyAgent | None = None
         hold, in_program = execution.hold, self._tenant.in_program
         self.run_id, self.thread_id, self.epoch = in_program(hold.run_id), in_program(hold.thread_id), hold.epoch
         self.agent, self.metadata = hold.run.get("agent") or None, hold.metadata or {}
@@ -114,8 +117,30 @@ class Run(Generic[RunInput]):
 
     @functools.cached_property
     def input(self) -> RunInput:
-        """What the run was created with. For a TypedAgent, this raises TypeError if the input does not fit."""
-        return cast(RunInput, read_input(self._input, self._declared))
+        """What the run was created with. For a TypedAgent, this raises TypeError if the input does not fit.
+
+        For a TypedAgent, an answer to a question also has the members of `first_input` that it lacks, except
+        `messages`. Whoever answers can replace them.
+        """
+        declared, journal = self._execution.declared, self._execution.journal
+        if not declared or not journal.has_answers:
+            return cast(RunInput, read_input(self._input, declared))
+        if journal.first_input is None:
+            logger.warning("the input of run %s has only the members of the answer: %s", self.run_id, _WHY_UNKNOWN)
+        inherited = {name: part for name, part in (journal.first_input or {}).items() if name != "messages"}
+        return cast(RunInput, read_input(copy.deepcopy(inherited) | self._input, declared))
+
+    @functools.cached_property
+    def first_input(self) -> RunInput:
+        """The input of the run that began the work, through any chain of questions and retries.
+
+        Whoever answers cannot change it, so take amounts and recipients from here. If somebody has deleted that run,
+        this raises RunlogError with the code `no_first_input`.
+        """
+        journal = self._execution.journal
+        if (first := journal.first_input if journal.has_answers else self._input) is None:
+            raise RunlogError("no_first_input", _WHY_UNKNOWN)
+        return cast(RunInput, read_input(first, self._execution.declared))
 
     async def history(self) -> History:
         """Returns `messages`, and the questions of the earlier runs of this branch with their answers."""
@@ -346,7 +371,7 @@ class Run(Generic[RunInput]):
     ) -> Options:
         if isinstance(repeat, str):  # "false" would repeat the effect
             raise TypeError(f"repeat must be True or False, not {repeat!r}")
-        is_exact = self._declared is not None
+        is_exact = self._execution.declared is not None
         if repeat is True and call_id is None and retry is None and timeout is None:
             return _USUAL_OPTIONS[is_exact]
         backoff = Backoff.of(retry)
@@ -374,8 +399,8 @@ def declared(fn: "Agent", agent: AnyAgent | None) -> "Agent":
         return fn
 
     async def with_input(run: Run[Any]) -> Any:
-        run._declared = agent
-        if not run._execution.journal.has_answers:  # an answer to a question need not repeat the input
+        run._execution.declared = agent
+        if not run._execution.journal.has_answers:  # the first input can be gone, and the agent may not need it
             run.input = read_input(run._input, agent)
         return await fn(run)
 

@@ -150,6 +150,7 @@ class Serving:
     def _release_runs(self) -> None:
         for hold in self._tasks.values():
             hold.release()
+            hold.functions.abandon()
 
     async def _leave(self, has_claims: bool) -> None:
         while self._tasks:

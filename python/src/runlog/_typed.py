@@ -1,9 +1,12 @@
 """Agents whose input and result have types."""
 
+from contextlib import nullcontext, suppress
 from typing import Any, Generic, TypeVar, overload
 
 from ._events import Json
-from ._values._annotations import from_json, to_json
+from ._values._annotations import Mismatch, from_json
+from ._values._arrival import check_arrival
+from ._values._shapes import to_json
 
 Input = TypeVar("Input")
 Result = TypeVar("Result")
@@ -14,6 +17,9 @@ class TypedAgent(Generic[Input, Result]):
 
     The input is a dataclass, a pydantic model, a TypedDict or a dict. Both travel as plain JSON, so the other side can
     use another language. JSON that does not fit raises TypeError. A host stores the result without `result=True`.
+
+    A value that would not arrive equal, such as a SecretStr, raises TypeError as an input. As a result, it fails
+    the run.
 
     If the result is a union, annotate the variable: `find: TypedAgent[Query, Page | None] = TypedAgent(...)`.
     """
@@ -63,13 +69,22 @@ def typed_id(run_id: str, agent: AnyAgent | None) -> str:
 
 
 def written_input(input: Any, agent: AnyAgent | None) -> Any:
-    """Returns the JSON of an input. It refuses one that the agent's host could not read."""
+    """Returns the JSON of an input. It refuses one that would not arrive, or would arrive as another value."""
     if not isinstance(agent, TypedAgent):
         return input
     if not isinstance(data := to_json(input), dict):
         raise TypeError(f"the input of {agent.name} must have members, but it is a {type(input).__name__}")
-    if not data.get("resume"):  # an answer to a question is no new input
-        read_input(data, agent)
+    with suppress(Mismatch) if data.get("resume") else nullcontext():  # an answer to a question need not be complete
+        check_arrival(input, data, agent._input, f"the input of {agent.name}")
+    return data
+
+
+def written_result(result: Any, agent: AnyAgent | None) -> Any:
+    """Returns the JSON of a result. It refuses one that would arrive as another value."""
+    data = to_json(result)
+    if isinstance(agent, TypedAgent):
+        with suppress(Mismatch):  # whoever reads it with this type gets the error
+            check_arrival(result, data, agent._result, f"the result of {agent.name}")
     return data
 
 

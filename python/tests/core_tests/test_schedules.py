@@ -39,3 +39,10 @@ async def test_a_second_call_keeps_the_next_time_and_a_pause(stage: Stage) -> No
     assert [row async for row in log.schedules(prefix=name)] == [first]
     with pytest.raises(runlog.RunlogError, match="zone"):
         await log.schedule(name, {}, cron="@daily", zone="Berlin")
+
+
+async def test_a_run_and_a_schedule_take_a_retention(stage: Stage) -> None:
+    log, name = stage.log, stage.thread_id
+    assert (await log.run(await stage.ask({}, retain_ms=-1)))["retainMs"] == -1
+    assert (await log.schedule(name, {}, cron="@daily", retain_ms=0))["retainMs"] == 0
+    await log.unschedule(name)

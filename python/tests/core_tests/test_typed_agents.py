@@ -12,7 +12,8 @@ import pytest
 from typing_extensions import NotRequired, TypedDict
 
 import runlog
-from runlog._values._annotations import from_json, to_json
+from runlog._values._annotations import from_json
+from runlog._values._shapes import to_json
 from stage import Stage, answer
 
 T = TypeVar("T")

@@ -70,6 +70,16 @@ async def read_input(nodes: Nodes, run_id: str) -> Any:
     return page["events"][0]["event"].get("input")
 
 
+async def read_first_input(nodes: Nodes, run_id: str) -> Json | None:
+    """Returns the input of the run that began the work of a run, if the cluster gives it."""
+    try:
+        return (await nodes.send("GET", run_path(run_id, "/first-input"))).get("input")
+    except RunlogError as error:
+        if error.code in ("not_found", "forbidden"):
+            return None
+        raise
+
+
 @dataclass
 class StepRecords:
     """The step records of a run, and what it continues of other runs."""

@@ -20,6 +20,7 @@ from .._errors import RunlogError
 from .._events import Json, to_bytes, without_none
 from ._cancels import Cancels
 from ._drain import LastRequests, avoid_silent_nodes
+from ._functions import Functions
 from ._probe import Probe
 from ._slots import Slots
 
@@ -73,6 +74,7 @@ class Hold:
         """Is set when this process is done with the run."""
         self.replaced: Hold | None = None
         """An older hold of this process on the same run. Its work must end first."""
+        self.functions = Functions()
         self.probe = Probe()
         self.only_reads = False
         """Whether this is a check, which has no lease and begins no step."""
@@ -307,6 +309,7 @@ class Leases:
         self._releasing = True
         for hold in self._holds.values():
             hold.release("the client was closed")
+            hold.functions.abandon()
 
     async def _acquire_once(
         self, run_id: str | None, thread_id: str | None, new: Json, agent: str | None, wait: float

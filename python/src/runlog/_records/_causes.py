@@ -1,7 +1,9 @@
 """An exception as JSON, and the exception that another host makes of that.
 
-All languages know `name`, `message`, `code` and `status`. Python adds `class`, `bases`, `args`, `attributes`, and the
-`exceptions` of a group. A host calls no constructor of a class that a record names, only that of its built-in base.
+All languages know `name`, `message`, `code`, `status`, and `refusal`: a text of runlog itself, which readers may see.
+Python adds `class`, `bases`, `args`, `attributes`, and the `exceptions` of a group.
+
+A host calls no constructor of a class that a record names, only that of its built-in base.
 """
 
 import contextlib
@@ -9,7 +11,7 @@ import enum
 import json
 from typing import Any
 
-from .._errors import members_of, message_of, original_of
+from .._errors import RunlogError, members_of, message_of, original_of
 from .._events import Json, to_bytes, without_none
 from ._classes import class_name, loaded_class
 
@@ -33,6 +35,7 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> Json:
         "message": cut(message_of(error)),
         "code": only.get("code", _code_of(error)),
         "status": only.get("status", _status_of(error)),
+        "refusal": cut(error.detail) if isinstance(error, RunlogError) and error.code == "too_large" else None,
         "class": class_name(cls),
         "bases": None if cls.__module__ == "builtins" else [class_name(base) for base in bases],
         "args": _args_of(error),

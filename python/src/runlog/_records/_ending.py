@@ -2,6 +2,7 @@
 
 from .._errors import RunlogError
 from .._events import Json, with_metadata
+from ._failures import refusal_in
 
 
 def finished_event(run_id: str, thread_id: str, notes: list[Json]) -> Json:
@@ -24,9 +25,9 @@ def error_event(error: Exception) -> Json:
     if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
         message = error.detail if "cutOffs" in error.problem else "Too many hosts of this run were lost."
         return {"type": "RUN_ERROR", "message": message, "code": error.code}
-    if isinstance(error, RunlogError) and error.code in ("steps_diverged", "context_lost"):
+    if isinstance(error, RunlogError) and error.code in ("steps_diverged", "context_lost", "no_first_input"):
         return {"type": "RUN_ERROR", "message": error.detail, "code": error.code}
-    return {"type": "RUN_ERROR", "message": "The agent failed.", "code": "agent_failed"}
+    return {"type": "RUN_ERROR", "message": refusal_in(error) or "The agent failed.", "code": "agent_failed"}
 
 
 def _sum_by_model(calls: list[Json]) -> list[Json]:

@@ -59,10 +59,15 @@ def failure_of(error: BaseException, run_id: str) -> Json:
     """Returns the step record about the exception with which a run has failed."""
     error = original_of(error)
     failure = cause_of(error) | {"stack": _stack_of(error)}
-    if stored := next((vars(one)[_STORED] for one in _tree_of(error) if _STORED in vars(one)), None):
+    if cause := _cause_of_step_in(error):
         failure = {name: failure[name] for name in ("name", "message", "stack", "code", "status") if name in failure}
-        failure["cause"] = stored["cause"]
+        failure["cause"] = cause
     return {"failure": failure} | _by(error, run_id)
+
+
+def refusal_in(error: BaseException) -> str | None:
+    """Returns the text with which runlog itself has made an agent fail, also in a step or in a child."""
+    return (_cause_of_step_in(error) or cause_of(error)).get("refusal")
 
 
 def failed_result(record: Json) -> str:
@@ -99,6 +104,10 @@ def note_failed(error: BaseException, run_id: str, name: str) -> None:
 def has_failed_a_step(error: BaseException) -> bool:
     """Returns whether a step has failed with an exception."""
     return _STEP in vars(error)
+
+
+def _cause_of_step_in(error: BaseException) -> Json | None:
+    return next((vars(one)[_STORED]["cause"] for one in _tree_of(error) if _STORED in vars(one)), None)
 
 
 def _stored_cause(record: Json) -> Json:

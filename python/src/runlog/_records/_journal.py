@@ -21,6 +21,8 @@ _STREAMS = {"TEXT_MESSAGE": "messageId", "REASONING_MESSAGE": "messageId", "TOOL
 class Journal:
     """The state of a run at the moment when this host got it."""
 
+    first_input: Json | None = None
+    """Of a run that answers a question: the input with which its work began, if that is known."""
     started: Json | None = None
     """The RUN_STARTED event."""
     scopes: defaultdict[str, list[Timed]] = field(default_factory=lambda: defaultdict(list))

@@ -27,13 +27,14 @@ async def call(fn: Callable[[Step], Any], step: Step) -> Any:
 
 async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     """Does the work of an attempt in the caller's task. Each failure of the work is an Exception."""
-    attempt.writer.hold.check()
+    hold = attempt.writer.hold
+    hold.check()
     before = cancels()
     try:
-        with attempt.as_current(), attempt.writer.hold.probe.attempt(attempt.name, attempt.step.key):
+        with attempt.as_current(), hold.probe.attempt(attempt.name, attempt.step.key), hold.functions.running():
             return await contained(work())
     except asyncio.CancelledError as error:
-        if before is None or before != cancels() or attempt.writer.hold.has_stopped or attempt.is_cut_off:
+        if before is None or before != cancels() or hold.has_stopped or attempt.is_cut_off:
             raise
         raise _nobody_has_cancelled() from error
 
@@ -85,11 +86,12 @@ async def cancel_during(wait: Awaitable[object]) -> asyncio.CancelledError | Non
     return None
 
 
-async def uninterrupted(work: Coroutine[Any, Any, T]) -> T:
+async def uninterrupted(work: Coroutine[Any, Any, T], hurry: Callable[[], None] = lambda: None) -> T:
     """Finishes work even if the caller is cancelled again, as it is when asyncio.run and `serve` both end."""
     task, cancel = asyncio.create_task(work), None
     while not task.done():
-        cancel = await cancel_during(asyncio.wait([task])) or cancel
+        if cancel := await cancel_during(asyncio.wait([task])) or cancel:
+            hurry()
     if cancel:
         raise cancel
     return task.result()

@@ -46,6 +46,8 @@ async def in_thread(work: Callable[[], T]) -> T:
     returned = asyncio.Event()
     values: list[T] = []
     error: BaseException | None = None
+    hold = current_run.get()
+    end = hold.functions.begin() if hold else lambda: None
 
     def call() -> None:
         nonlocal error
@@ -55,6 +57,7 @@ async def in_thread(work: Callable[[], T]) -> T:
             error = raised
         except BaseException as raised:  # signals reach only the main thread
             error = Exited(raised)
+        end()
         with contextlib.suppress(RuntimeError):  # the event loop is closed
             loop.call_soon_threadsafe(returned.set)
 
@@ -111,13 +114,21 @@ def watch_threads() -> None:
             return submit(pool, fn, *arguments, **options)
         job = functools.partial(_with_origin, context, functools.partial(fn, *arguments, **options))
         if pool._thread_name_prefix != "asyncio" or hold.dropped.is_set():
-            return _outside_runs().run(submit, pool, job)
+            return _counted(hold, _outside_runs().run(submit, pool, job))
         if (attempt := context.get(current_attempt)) and attempt.returned:
             attempt = None
-        return _pools.setdefault(attempt or hold, _Pool(pool._max_workers)).submit(_Job(hold, attempt), job)
+        own_pool = _pools.setdefault(attempt or hold, _Pool(pool._max_workers))
+        return _counted(hold, own_pool.submit(_Job(hold, attempt), job))
 
     threading.Thread.start = start_with_origin  # type: ignore[method-assign, assignment]
     ThreadPoolExecutor.submit = submit_with_origin  # type: ignore[method-assign, assignment]
+
+
+def _counted(hold: Hold, job: Future[T]) -> Future[T]:
+    """A cancel ends the wait for a job, but not its thread."""
+    end = hold.functions.begin()
+    job.add_done_callback(lambda _: end())
+    return job
 
 
 def _outside_runs() -> Context:

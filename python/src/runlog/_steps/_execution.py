@@ -25,6 +25,7 @@ from .._runtime._mistakes import check_questions, check_replay
 from .._runtime._progress import Progress
 from .._step import Attempt
 from .._tracing import Spans
+from .._typed import AnyAgent
 from ._scopes import Scopes, current_framework
 from ._wait import IN_AGENT, Surroundings
 from ._wait_requests import WaitRequests
@@ -53,6 +54,8 @@ class Execution:
         """What an integration keeps for the whole run."""
         self.result_is_stored = bool(hold.run.get("callerRunId"))
         """Whether the log gets what the agent returns."""
+        self.declared: AnyAgent | None = None
+        """The TypedAgent that the run is served for."""
         self.verdict = Verdict()
         self.scopes = Scopes(writer, journal, self.verdict)
         self.scopes.agent.on_replayed = self._check_replay

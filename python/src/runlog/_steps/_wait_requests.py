@@ -11,6 +11,7 @@ from .._cluster._rejections import CallInDoubt, LookUp, look_up_calls
 from .._errors import RunlogError
 from .._events import Json, to_bytes
 from .._holding._leases import Hold
+from .._records._causes import cause_of
 
 _MAX_CALLS, _MAX_BYTES = 1000, 500_000  # of one request
 _MAX_AHEAD = 399 * 86_400_000  # the cluster takes 400 days. For a later time, the run is released again
@@ -83,7 +84,7 @@ class WaitRequests:
             states: list[Json] = (await post({"calls": calls}, look_up=partial(look_up_calls, post, calls)))["calls"]
         except RunlogError as error:
             if len(calls) == 1:
-                return [{"key": calls[0]["key"], "ended": True, "error": str(error)}]
+                return [{"key": calls[0]["key"], "ended": True, "error": str(error), "cause": cause_of(error)}]
             half = len(calls) // 2  # one wrong call must not fail the others
             return await self._create(calls[:half]) + await self._create(calls[half:])
         return states

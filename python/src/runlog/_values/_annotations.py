@@ -1,4 +1,4 @@
-"""Values as plain JSON for any language, and the value that an annotation makes of such JSON."""
+"""The value that an annotation makes of plain JSON, which can come from any language."""
 
 import collections.abc
 import dataclasses
@@ -10,8 +10,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, get_args, get_origin
 
-from .._events import as_text, to_text
+from .._events import to_text
 from ._scalars import is_model, scalar_of
+from ._shapes import FACTORIES, member_of, to_json
 
 Arguments = Mapping[Any, Any]
 """What the type variables of a generic class stand for."""
@@ -19,29 +20,6 @@ Arguments = Mapping[Any, Any]
 
 class Mismatch(TypeError):
     """JSON does not fit an annotation. The text names the place, but not the value."""
-
-
-def to_json(value: Any) -> Any:
-    """Returns a copy of a value as JSON. It raises TypeError or ValueError for a part that has no such form."""
-    with suppress(TypeError):
-        return json.loads(to_text(value))
-    try:
-        return json.loads(to_text(_plain(value)))
-    except RecursionError:
-        raise ValueError("Circular reference detected") from None
-
-
-def key_text(key: Any) -> str:
-    """Returns the name that the key of a dict has in JSON."""
-    return as_text(to_json(key))
-
-
-def member_of(cls: type[enum.Enum], data: Any) -> enum.Enum:
-    """Returns the member of an enum whose value has this JSON."""
-    for member in cls:
-        if to_json(member) == data:
-            return member
-    return cls(data)  # a combination of flags
 
 
 def from_json(data: Any, annotation: Any, place: str, arguments: Arguments | None = None) -> Any:
@@ -54,25 +32,21 @@ def from_json(data: Any, annotation: Any, place: str, arguments: Arguments | Non
         raise Mismatch(f"{place} does not fit {_name_of(annotation)}: {error}") from error
 
 
-def _plain(value: Any) -> Any:
-    cls = type(value)
-    if isinstance(value, enum.Enum):
-        return _plain(value.value)
-    if value is None or isinstance(value, str | int | float):
-        return value
-    if isinstance(value, Mapping):
-        return {key if type(key) is str else key_text(key): _plain(part) for key, part in value.items()}
-    if isinstance(value, list | tuple):
-        return [_plain(part) for part in value]
-    if isinstance(value, set | frozenset):
-        return sorted(map(_plain, value), key=to_text)
-    if dataclasses.is_dataclass(cls):
-        return {field.name: _plain(getattr(value, field.name)) for field in dataclasses.fields(cls)}
+def classes_in(annotation: Any) -> list[type]:
+    """Returns the classes that an annotation names, without those in their fields."""
+    found = [_unwrapped(annotation, {})]
+    for one in found:
+        found += [inner for arg in get_args(one) if (inner := _unwrapped(arg, {})) not in found]
+    return [cls for one in found if isinstance(cls := get_origin(one) or one, type) and one not in (Any, object)]
+
+
+def field_annotations(cls: Any) -> dict[str, Any]:
+    """Returns the annotations of the fields of a class, if they can be read."""
     if is_model(cls):
-        return value.model_dump(mode="json", by_alias=True, round_trip=True)
-    if scalar := scalar_of(cls):
-        return scalar.write(value)
-    raise TypeError(f"Object of type {cls.__name__} is not JSON serializable")
+        return {name: field.annotation for name, field in cls.model_fields.items()}
+    with suppress(Exception):  # they can name something that only type checkers import
+        return typing.get_type_hints(cls)
+    return {}
 
 
 def _read(data: Any, annotation: Any, place: str, arguments: Arguments) -> Any:
@@ -99,11 +73,7 @@ def _read(data: Any, annotation: Any, place: str, arguments: Arguments) -> Any:
         given = (_unwrapped(arg, arguments) for arg in args)
         return _read_fields(data, cls, place, dict(zip(getattr(cls, "__parameters__", ()), given, strict=False)))
     if isinstance(data, dict) and issubclass(cls, Mapping):
-        keys, values = (*args, Any, Any)[:2]
-        return {
-            _read_key(key, keys, place, arguments): from_json(part, values, f"{place}[{key!r}]", arguments)
-            for key, part in data.items()
-        }
+        return _read_mapping(data, cls, args, place, arguments)
     if isinstance(data, list) and issubclass(cls, collections.abc.Iterable) and not issubclass(cls, str | Mapping):
         return _read_items(data, cls, args, place, arguments)
     if type(data) is cls or (cls is float and type(data) is int):
@@ -168,6 +138,20 @@ def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], place: str, ar
     if issubclass(list, cls):
         return items
     return cls(*items) if is_named else set(items) if issubclass(set, cls) else cls(items)
+
+
+def _read_mapping(data: dict[str, Any], cls: Any, args: tuple[Any, ...], place: str, arguments: Arguments) -> Any:
+    keys, values = (*args, Any, Any)[:2]
+    members = {
+        _read_key(key, keys, place, arguments): from_json(part, values, f"{place}[{key!r}]", arguments)
+        for key, part in data.items()
+    }
+    if issubclass(dict, cls):
+        return members
+    if cls is collections.defaultdict:
+        factory = get_origin(values) or values
+        return cls(factory if factory in FACTORIES.values() else None, members)
+    return cls(members)
 
 
 def _read_key(key: str, annotation: Any, place: str, arguments: Arguments) -> Any:

@@ -11,7 +11,7 @@ from typing import Any, get_args, get_origin
 
 from .._events import Json, as_text, to_text
 from .._warnings import warn_once
-from ._annotations import from_json
+from ._annotations import classes_in, field_annotations, from_json
 from ._shapes import Shapes
 
 _FORMS_OF_JSON = (
@@ -25,7 +25,7 @@ class Results:
 
     def __init__(self, fn: Callable[..., Any], *, exact: bool = False) -> None:
         """Unless `exact` is set, a value that JSON takes has lists for its tuples, and texts for its keys."""
-        self._fn, self._exact, self._shapes = fn, exact, Shapes()
+        self._fn, self._exact, self._shapes = fn, exact, Shapes(self._is_annotated)
 
     def write(self, value: Any) -> tuple[str, Json]:
         """Returns the JSON text and the shape of a value. It raises an exception unless `read` can read them."""
@@ -37,14 +37,14 @@ class Results:
         else:
             if _is_plain(value):
                 return text, {}
-            shape = self._shapes.split(value)[1] if self._exact else self._shape_of_enums(value, text)
+            shape = self._shapes.split(value)[1] if self._exact else self._shape_within_json(value, text)
         if shape:
             self._shapes.join(json.loads(text), shape)
         return text, shape
 
     def read(self, step: str, data: Any, shape: Json) -> Any:
         """Returns a stored value. If its class has moved or has another name now, the annotation takes its place."""
-        for cls in _classes_in(annotation := self._annotation):
+        for cls in classes_in(annotation := self._annotation):
             self._shapes.prefer(cls)
         try:
             return self._shapes.join(data, shape)
@@ -54,14 +54,31 @@ class Results:
                 raise TypeError(f"cannot read the result of the step {step}: {error}. {advice}") from None
         return from_json(data, annotation, f"the result of the step {step}")
 
-    def _shape_of_enums(self, value: Any, text: str) -> Json:
-        """Programs rely on the forms that JSON gives. Only an enum that the annotation names can stand for its form."""
+    def _shape_within_json(self, value: Any, text: str) -> Json:
+        """Programs rely on the forms that JSON gives. So an enum keeps its class only if the annotation names it.
+
+        A Counter or another subclass also keeps it if those forms change nothing else.
+        """
+        with suppress(ValueError):  # two keys are the same in JSON
+            shape, subclasses = self._shapes.split(value)[1], self._shapes.subclasses
+            if subclasses and (json.loads(text) == value or any(map(self._is_annotated, subclasses))):
+                return shape
         with suppress(Exception):  # an annotation that does not fit must not fail a step
             if (annotated := from_json(json.loads(text), self._annotation, "the result")) == value:
                 if (given := _with_forms_of_json(annotated)) != annotated:
                     warn_once(_FORMS_OF_JSON, self._annotation)
                 return self._shapes.split(given)[1]
         return {}
+
+    def _is_annotated(self, cls: type) -> bool:
+        return cls in self._annotated_classes
+
+    @functools.cached_property
+    def _annotated_classes(self) -> list[type]:
+        found = classes_in(self._annotation)
+        for cls in found:
+            found += {inner for field in field_annotations(cls).values() for inner in classes_in(field)} - {*found}
+        return found
 
     @functools.cached_property
     def _annotation(self) -> Any:
@@ -89,9 +106,3 @@ def _with_forms_of_json(value: Any) -> Any:
     if isinstance(value, dict):
         return {as_text(key): _with_forms_of_json(part) for key, part in value.items()}
     return [*map(_with_forms_of_json, value)] if isinstance(value, list | tuple) else value
-
-
-def _classes_in(annotation: Any) -> list[type]:
-    cls = get_origin(annotation) or annotation
-    inner = [one for arg in get_args(annotation) for one in _classes_in(arg)]
-    return [cls, *inner] if isinstance(cls, type) else inner

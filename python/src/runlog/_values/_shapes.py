@@ -1,27 +1,39 @@
 """A value as JSON and its shape: where the JSON stands for something else. A plain value has no shape.
 
 A shape has `scalar`, `class` or `built_in`. `parts` has the shapes of the members or items, `each` the shape of all
-items, and `keys` the shapes of the keys of a dict. No constructor runs again, and nothing is imported.
+items, and `keys` the shapes of the keys of a dict. `subclass` names a class such as Counter, and `factory` that of a
+defaultdict. No constructor runs again, and nothing is imported.
 """
 
 import dataclasses
 import enum
 import json
+from collections import Counter, OrderedDict, defaultdict
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any
 from zoneinfo import ZoneInfo
 
 from .._events import Json, as_text, to_text
 from .._records._classes import class_name, loaded_class
-from ._annotations import key_text, member_of, to_json
 from ._scalars import SCALARS_BY_NAME, is_model, scalar_of
 
 _BUILT_IN = {cls.__name__: cls for cls in (tuple, set, frozenset)}
+_BASES = (OrderedDict, dict, list, set, frozenset, tuple, str, bool, int, float)
+_COMMON_SUBCLASSES = (Counter, OrderedDict, defaultdict)
+
+FACTORIES = {cls.__name__: cls for cls in (*_BASES, Counter)}
+"""What the defaultdict of another host can call for a missing key."""
 
 
 class Shapes:
     """Takes values apart, and puts them together again."""
 
-    def __init__(self) -> None:
+    def __init__(self, is_annotated: Callable[[type], bool] = lambda _: False) -> None:
+        """Other subclasses of built-in classes than those of `collections` count only if they are annotated."""
+        self._is_annotated = is_annotated
+        self.subclasses: set[type] = set()
+        """Those that `split` has met, and that count."""
         self._classes: dict[str, type] = {}
 
     def prefer(self, cls: type) -> str:
@@ -33,13 +45,14 @@ class Shapes:
         """Returns JSON and a shape. It raises TypeError or ValueError for a part that is not data."""
         cls = type(value)
         if isinstance(value, enum.Enum):
-            return to_json(value), {"class": self.prefer(cls)}
-        if value is None or isinstance(value, str | int | float):
+            return to_json(value.value), {"class": self.prefer(cls)}
+        if value is None:
             return value, {}
-        if isinstance(value, dict):
-            return self._split_dict(value)
-        if isinstance(value, list | tuple | set | frozenset):
-            return self._split_items(value)
+        if isinstance(value, str | int | float):
+            return value, self._subclass_of(value)
+        if isinstance(value, dict | list | tuple | set | frozenset):
+            data, shape = self._split_dict(value) if isinstance(value, dict) else self._split_items(value)
+            return data, shape if "class" in shape else shape | self._subclass_of(value)
         if dataclasses.is_dataclass(cls):
             fields = [field.name for field in dataclasses.fields(cls) if hasattr(value, field.name)]
             data, shape = self._split_dict({name: getattr(value, name) for name in fields})
@@ -67,14 +80,29 @@ class Shapes:
         elif isinstance(data, dict):
             keys = shape.get("keys", {})
             data = {self._key(name, keys.get(name)): self.join(part, parts.get(name)) for name, part in data.items()}
+        if "factory" in shape:
+            return defaultdict(FACTORIES.get(shape["factory"]), data)
+        if "subclass" in shape:
+            return _subclass_instance(self._class(shape["subclass"]), data)
         if "built_in" in shape:
             return _BUILT_IN[shape["built_in"]](data)
         return _instance(self._class(shape["class"]), data, shape) if "class" in shape else data
 
+    def _subclass_of(self, value: Any) -> Json:
+        cls = type(value)
+        if cls not in _COMMON_SUBCLASSES and (cls in _BASES or not self._is_annotated(cls)):
+            return {}
+        if getattr(value, "__dict__", None):  # it would be broken without its attributes
+            return {}
+        self.subclasses.add(cls)
+        if cls is defaultdict and value.default_factory in FACTORIES.values():
+            return {"factory": value.default_factory.__name__}
+        return {"subclass": self.prefer(cls)}
+
     def _split_dict(self, value: dict[Any, Any]) -> tuple[Json, Json]:
         data, parts, keys = {}, {}, {}
         for key, part in value.items():
-            name = key if type(key) is str else key_text(key)
+            name = key if type(key) is str else _key_text(key)
             if name in data:
                 raise ValueError("two keys of a dict are the same in JSON")
             if type(key) is not str:
@@ -88,6 +116,8 @@ class Shapes:
 
     def _split_items(self, value: Any) -> tuple[list[Any], Json]:
         items = [self.split(item) for item in value]
+        if isinstance(value, set | frozenset):
+            items.sort(key=lambda item: to_text(item[0]))
         parts = {str(at): shape for at, (_, shape) in enumerate(items) if shape}
         shape: Json = {}
         if parts:
@@ -121,6 +151,50 @@ class Shapes:
             raise LookupError(f"this process has not imported the class {name}")
         self._classes[name] = cls
         return cls
+
+
+class _Portable(Shapes):
+    """Writes JSON that travels without its shape. So a model has the form that its own validation reads."""
+
+    def split(self, value: Any) -> tuple[Any, Json]:
+        return super().split(dict(value) if isinstance(value, Mapping) else value)
+
+    def _split_model(self, model: Any) -> tuple[Any, Json]:
+        return model.model_dump(mode="json", by_alias=True, round_trip=True), {}
+
+
+def to_json(value: Any) -> Any:
+    """Returns a copy of a value as JSON. It raises TypeError or ValueError for a part that has no such form."""
+    with suppress(TypeError):
+        return json.loads(to_text(value))
+    try:
+        return json.loads(to_text(_Portable().split(value)[0]))
+    except RecursionError:
+        raise ValueError("Circular reference detected") from None
+
+
+def _key_text(key: Any) -> str:
+    """Returns the name that the key of a dict has in JSON."""
+    return as_text(to_json(key))
+
+
+def member_of(cls: type[enum.Enum], data: Any) -> enum.Enum:
+    """Returns the member of an enum whose value has this JSON."""
+    for member in cls:
+        if to_json(member) == data:
+            return member
+    return cls(data)  # a combination of flags
+
+
+def _subclass_instance(cls: type, data: Any) -> Any:
+    """Makes a value of a subclass of a built-in class. Only the constructor of that base runs."""
+    base: Any = next((base for base in _BASES if issubclass(cls, base)), None)
+    if base is None:
+        raise LookupError(f"{cls.__name__} is no longer a class for data")
+    value = base.__new__(cls, data)
+    if issubclass(base, dict | list | set):
+        base.__init__(value, data)
+    return value
 
 
 def _instance(cls: Any, data: Any, shape: Json) -> Any:

@@ -12,7 +12,7 @@ from .._call_ids import as_sent, logged_id
 from .._errors import RunlogError
 from .._steps._execution import Execution
 from .._steps._scopes import current_framework, escape
-from .._values._annotations import to_json
+from .._values._shapes import to_json
 from .._warnings import warn_once
 from ._earlier_calls import EarlierCall, EarlierCalls
 from ._request import digest

@@ -1,0 +1,85 @@
+"""Whether the other side of a TypedAgent gets the value that was sent."""
+
+import dataclasses
+from collections.abc import Mapping
+from typing import Any
+
+from ._annotations import classes_in, field_annotations, from_json
+from ._scalars import is_model, scalar_of
+from ._shapes import to_json
+
+_ITEMS = (list, tuple, set, frozenset)
+
+
+def check_arrival(value: Any, data: Any, annotation: Any, place: str) -> None:
+    """Raises Mismatch if the JSON of a value does not fit an annotation, and TypeError if it becomes another value."""
+    _compare(value, from_json(data, annotation, place), classes_in(annotation), place)
+
+
+def _compare(sent: Any, got: Any, named: list[type], place: str) -> None:
+    """`named` are the classes in the annotation of the nearest field."""
+    has_equality = any("__eq__" in vars(cls) for cls in type(sent).__mro__[:-1])
+    try:
+        if sent == got:
+            return
+    except ValueError:  # an array compares each of its items
+        has_equality = False
+    is_converted = type(sent) is not type(got)
+    if is_converted and not _stands_for(sent, got, named):
+        why = f"a {type(sent).__name__} would arrive as a {type(got).__name__}"
+        raise TypeError(f"{place} cannot travel as JSON: {why}. Give it an annotation that allows only its class")
+    if _members_of(sent) is not None and _members_of(got) is not None:
+        _compare_members(sent, got, named, place)
+    elif isinstance(sent, list | tuple) and isinstance(got, list | tuple) and len(sent) == len(got):
+        named = [*named, *(cls for field in field_annotations(type(got)).values() for cls in classes_in(field))]
+        for at, (one, other) in enumerate(zip(sent, got, strict=True)):
+            _compare(one, other, named, f"{place}[{at}]")
+    elif has_equality and not is_converted and not (scalar_of(type(sent)) and to_json(sent) == to_json(got)):
+        raise _changed(place)
+
+
+def _compare_members(sent: Any, got: Any, named: list[type], place: str) -> None:
+    arrived = _members_of(got) or {}
+    owners = [cls for cls in named if hasattr(cls, "__required_keys__")] if isinstance(got, dict) else [type(got)]
+    fields = {name: field for cls in owners for name, field in field_annotations(cls).items()}
+    is_for_constructor = isinstance(sent, Mapping) and not isinstance(got, Mapping)
+    for name, part in (_members_of(sent) or {}).items():
+        if is_for_constructor and (name not in arrived or not _has_objects(part)):
+            continue  # the class may rename, drop or change it, because it sees it for the first time
+        if name not in arrived:
+            raise _changed(f"a member of {place}")
+        _compare(part, arrived[name], classes_in(fields[name]) if name in fields else named, f"{place}.{name}")
+    if type(sent) is type(got) and len(arrived) != len(_members_of(sent) or {}):
+        raise _changed(place)
+
+
+def _stands_for(sent: Any, got: Any, named: list[type]) -> bool:
+    """Returns whether the annotation asks for the other class: a list for a tuple, or a dataclass for a dict."""
+    if isinstance(sent, dict) and isinstance(got, dict):
+        return True
+    classes = [dict if hasattr(cls, "__required_keys__") else cls for cls in named]
+    is_allowed = type(sent) not in (dict, *_ITEMS) and any(cls in type(sent).__mro__ for cls in classes)
+    is_wanted = type(got) in classes or any(
+        cls.__module__ == "collections.abc" and isinstance(got, cls) for cls in classes
+    )
+    return is_wanted and not is_allowed
+
+
+def _members_of(value: Any) -> Mapping[Any, Any] | None:
+    cls = type(value)
+    if dataclasses.is_dataclass(cls):
+        return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(cls) if field.compare}
+    if is_model(cls):
+        return {name: vars(value).get(name) for name in cls.model_fields} | (value.model_extra or {})
+    return value if isinstance(value, Mapping) else None
+
+
+def _has_objects(value: Any) -> bool:
+    if isinstance(value, Mapping):
+        return any(map(_has_objects, value.values()))
+    return any(map(_has_objects, value)) if isinstance(value, _ITEMS) else _members_of(value) is not None
+
+
+def _changed(place: str) -> TypeError:
+    causes = "a secret, an excluded field, or a validator or `__post_init__` that changes it again"
+    return TypeError(f"{place} cannot travel as JSON: it would arrive with another value. The cause can be {causes}")

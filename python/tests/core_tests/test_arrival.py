@@ -1,0 +1,136 @@
+"""A value of a step or of a TypedAgent arrives equal and with its annotated class, or not at all."""
+
+import json
+from collections import Counter, OrderedDict, defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, make_dataclass
+from datetime import date, datetime
+from typing import Annotated, Any
+from zoneinfo import ZoneInfo
+
+import pydantic
+import pytest
+
+import runlog
+from runlog._typed import read_input, read_returned, written_input, written_result
+from runlog._values._results import Results
+from stage import Stage
+
+
+class Login(pydantic.BaseModel):
+    token: pydantic.SecretStr
+
+
+class Price(pydantic.BaseModel):
+    cents: Annotated[int, pydantic.AfterValidator(lambda euros: euros * 100)]
+
+
+class Payment(pydantic.BaseModel):
+    euros: int = 5
+    note: str = pydantic.Field("", exclude=True)
+
+
+class Transfer(Payment):
+    account: str = "A1"
+
+
+@dataclass
+class Upload:
+    path: str
+
+    def __post_init__(self) -> None:
+        self.path = "inbox/" + self.path
+
+
+@dataclass(eq=False)
+class Tagged:
+    tags: Sequence[str] = ()
+
+
+@dataclass
+class Tally:
+    words: Counter[str]
+
+
+class Stock(dict[str, int]):
+    pass
+
+
+DAY = date(2030, 1, 2)
+TWICE = datetime(2030, 10, 27, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"))  # it equals no time of another zone
+SUBCLASSES = [
+    (Counter("aab"), Counter[str]),
+    (Counter([1, 1]), Counter[int]),
+    (OrderedDict(b=1, a=2), OrderedDict[str, int]),
+    (defaultdict(list, a=[1]), defaultdict[str, list[int]]),
+    (Stock(a=1), Stock),
+    (Tally(Counter("aab")), Tally),
+]
+
+
+def agent_for(annotation: Any) -> Any:
+    return runlog.TypedAgent("it", make_dataclass("Box", [("value", annotation)]), annotation)
+
+
+@pytest.mark.parametrize(
+    ("value", "annotation"),
+    [
+        (Login(token="made-up"), Login),
+        ({"a": [Login(token="made-up")]}, dict[str, list[Login]]),
+        (Login(token="made-up"), dict),
+        (Price(cents=2), Price),
+        (Payment(note="urgent"), Payment),
+        (Transfer(), Payment),
+        (Upload("a.pdf"), Upload),
+        ("2030-01-02", date | str),
+        (DAY, str | date),
+        (DAY, Any),
+        ({"pair": (1, 2)}, dict[str, Any]),
+        ({1: "a"}, dict),
+    ],
+)
+def test_a_value_that_would_change_is_refused(value: Any, annotation: Any) -> None:
+    agent = agent_for(annotation)
+    with pytest.raises(TypeError, match=r"the input of it\.value.* cannot travel") as refused:
+        written_input(agent._input(value), agent)
+    assert "made-up" not in str(refused.value)
+    with pytest.raises(TypeError, match=r"the result of it.* cannot travel"):
+        written_result(value, agent)
+
+
+@pytest.mark.parametrize(
+    ("value", "annotation", "arrived"),
+    [
+        *((value, annotation, value) for value, annotation in SUBCLASSES),
+        (Transfer(), Payment | Transfer, Transfer()),
+        (Tagged(("a",)), Tagged, Tagged(["a"])),
+        ({"cents": 2}, Price, Price(cents=2)),
+        ({"token": "made-up"}, Login, Login(token="made-up")),
+        ("2030-01-02", date, DAY),
+        (TWICE, datetime, datetime.fromisoformat(TWICE.isoformat())),
+    ],
+)
+def test_a_value_gets_its_annotated_class(value: Any, annotation: Any, arrived: Any) -> None:
+    agent = agent_for(annotation)
+    as_input = read_input(written_input(agent._input(value), agent), agent).value
+    for got in (as_input, read_returned(written_result(value, agent), agent)):
+        assert (type(got), repr(got)) == (type(arrived), repr(arrived))
+
+
+@pytest.mark.parametrize("exact", [False, True])
+@pytest.mark.parametrize(("value", "annotation"), [*SUBCLASSES, (Counter("aab"), Any)])
+def test_a_step_keeps_a_subclass(value: Any, annotation: Any, exact: bool) -> None:
+    def work() -> annotation: ...
+
+    text, shape = Results(work, exact=exact).write(value)
+    got = Results(work, exact=exact).read("work", json.loads(text), json.loads(json.dumps(shape)))
+    assert (type(got), repr(got)) == (type(value), repr(value))
+
+
+async def test_a_result_that_would_change_fails_its_run(stage: Stage) -> None:
+    async def agent(_: runlog.Run) -> Price:
+        return Price(cents=2)
+
+    typed = runlog.TypedAgent("price", dict, Price)
+    outcome = await stage.log.record(agent, agent=typed, run_id=await stage.ask({}, agent=typed))
+    assert (outcome.status, "the result of price.cents" in str(outcome.error)) == ("failed", True)
