@@ -9,7 +9,7 @@ import { step } from "./program.js";
  * @import { Job, Service } from "./processes.js"
  * @import { Program } from "./program.js"
  * @typedef {{ run: Run, job: Job }} Asked `job` gets the messages of all hosts of the run
- * @typedef {Queueing & { agent?: string, content?: string, resume?: object[], versions?: Record<string, Program> }} Options
+ * @typedef {Queueing & { agent?: string, content?: string, resume?: object[], members?: object, versions?: Record<string, Program> }} Options
  */
 
 /** Office has the runs and the hosts of one scenario. The ids of its threads begin with the id of the first one. */
@@ -20,6 +20,7 @@ export class Office {
   /** @param {Thread} thread @param {Host} host */
   constructor(thread, host) {
     this.#thread = thread;
+    this.stage = thread.stage;
     this.host = host;
   }
 

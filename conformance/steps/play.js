@@ -105,10 +105,10 @@ export class Thread {
     return job;
   }
 
-  /** ask creates a run without a host. @param {{ runId?: string, resume?: object[], parentRunId?: string, agent?: string, forwardedProps?: object, content?: string } & Queueing} [options] */
-  async ask({ resume, forwardedProps, content = "Hello", runId = `${this.id.replaceAll("/", "-")}-${this.runs.length}`, ...options } = {}) {
+  /** ask creates a run without a host. @param {{ runId?: string, resume?: object[], parentRunId?: string, agent?: string, forwardedProps?: object, members?: object, content?: string } & Queueing} [options] */
+  async ask({ resume, forwardedProps, members, content = "Hello", runId = `${this.id.replaceAll("/", "-")}-${this.runs.length}`, ...options } = {}) {
     const run = new Run(this, runId);
-    const input = { messages: resume ? [] : [{ id: `${run.id}-question`, role: "user", content }], resume, forwardedProps };
+    const input = { messages: resume ? [] : [{ id: `${run.id}-question`, role: "user", content }], resume, forwardedProps, ...members };
     await this.send("POST", "/v1/runs", { runId, threadId: this.id, takeoverMs: 600_000, input, ...options });
     this.runs.push(run);
     return run;

@@ -2,7 +2,7 @@
 
 /**
  * @typedef {Instruction[]} Program
- * @typedef {Step | Quick | Pause | Sleep | Parallel | Race | Changed | Ignore | Try | Wait | Return | Fail | Native | Spent | { op: "history" }} Instruction
+ * @typedef {Step | Quick | Pause | Sleep | Parallel | Race | Changed | Ignore | Try | Wait | Return | Fail | Native | Spent | { op: "history" | "inputs" }} Instruction
  *
  * @typedef {object} Step Its function gets a new word from the test, performs `inner`, waits at its gate and returns the word.
  * It throws the word if the test opens the gate with "fail".
@@ -122,6 +122,9 @@ export const native = (name) => ({ op: "native", name });
 
 /** Reports the conversation that the agent gets. @type {Instruction} */
 export const history = { op: "history" };
+
+/** Reports the input and the first input. That is null if it is not known. @type {Instruction} */
+export const inputs = { op: "inputs" };
 
 /** Makes the agent throw. @type {Fail} */
 export const fail = { op: "fail" };

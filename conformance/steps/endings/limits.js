@@ -54,8 +54,36 @@ export const limits = {
     const descend = (levels) => uncaught(call("child", office.child(levels > 1 ? [descend(levels - 1)] : [])));
     const { run } = await office.ask([descend(16)]);
     const host = office.serve();
-    await run.ended("failed", "agent_failed");
+    assert.match((await run.ended("failed", "agent_failed")).error.message, /^the child was not created: calls are nested too deeply/);
     assert.match((await run.failure()).cause.message, /deep|depth/);
+    await stop(host);
+  },
+
+  async "readers of the root get the refusal of a grandchild, but not its exception"(office) {
+    const host = office.serve();
+    /** @type {[import("../program.js").Instruction, RegExp][]} */
+    const ends = [
+      [{ op: "return", bytes: 17 * mebibyte }, /16 MiB|16777216/],
+      [uncaught(defer("cleanup", office.child([]), { agent: "x".repeat(300) })), /^the child was not created/],
+      [uncaught(step("work", { fails: true, code: "too_large" })), /^The agent failed\.$/],
+    ];
+    for (const [end, text] of ends) {
+      const grandchild = office.child([end]);
+      grandchild.job.openAll();
+      const child = office.child([uncaught(step("outer", { inner: [uncaught(call("grandchild", grandchild))] }))]);
+      const { run } = await office.ask([uncaught(call("child", child))]);
+      assert.match((await run.ended("failed", "agent_failed")).error.message, text);
+    }
+    await stop(host);
+  },
+
+  async "an inbox takes messages of 2 MiB"(office) {
+    const { run, job } = await office.ask([inbox("mail")]);
+    for (const letter of "ab") await office.say(run, letter.repeat(2 * mebibyte));
+    const host = office.serve();
+    await run.ended("completed");
+    const inputs = /** @type {any[]} */ ((await job.message("got", "mail")).value);
+    assert.deepEqual(inputs.map(({ messages }) => messages[0].content.length), [2 * mebibyte, 2 * mebibyte]);
     await stop(host);
   },
 

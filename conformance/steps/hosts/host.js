@@ -2,7 +2,7 @@
 //
 //     node host.js SERVER...
 import { createInterface } from "node:readline";
-import { runlog } from "../../../js/index.js";
+import { defineAgent, runlog } from "../../../js/index.js";
 import { Interpreter } from "./interpreter.js";
 import { answer, tell } from "./suite.js";
 
@@ -28,16 +28,17 @@ async function record({ job, runId, program, leaseMs, maxTakeovers }) {
 }
 
 /** @param {{ job: number, serve: import("../processes.js").Service }} service */
-async function serve({ job, serve: { leaseMs, maxTakeovers, version = "", ...options } }) {
+async function serve({ job, serve: { leaseMs, maxTakeovers, version = "", declared, ...options } }) {
   const log = runlog(nodes, { leaseMs, maxTakeovers });
   servers.set(job, log);
+  const agent = /** @type {string | undefined} */ (declared ? defineAgent(String(options.agent)) : options.agent);
   await log.serve(async (run) => {
     const { job: claimed, program, versions } = run.input.forwardedProps;
     tell(claimed, "called", { epoch: run.epoch, callerStatus: run.callerStatus });
     const interpreter = new Interpreter(claimed, run);
     await interpreter.perform(versions?.[version] ?? program);
     return interpreter.result;
-  }, { ...options, onEnd: ({ status, error }) => status === "released" && error && console.error(error) });
+  }, { ...options, agent, onEnd: ({ status, error }) => status === "released" && error && console.error(error) });
   tell(job, "done", { status: "served" });
 }
 

@@ -52,6 +52,8 @@ async def serve(job: int, log: runlog.Client, options: Json) -> None:
 
     try:
         chosen = {name: options[name] for name in ("agent", "prefix", "concurrency", "result") if name in options}
+        if options.get("declared"):
+            chosen["agent"] = runlog.TypedAgent(options["agent"], dict)
         await log.serve(agent, **chosen)
         tell(job, "done", status="served")
     except Exception as error:

@@ -36,6 +36,16 @@ function optionsOf({ once, timeoutMs, retry }) {
   return { repeat: !once, timeoutMs, retry: retry && { attempts: retry.attempts, delayMs: retry.delayMs, when } };
 }
 
+/** @param {any} run */
+function inputsOf(run) {
+  try {
+    return [run.input, run.firstInput];
+  } catch (error) {
+    if (/** @type {any} */ (error).code !== "no_first_input") throw error;
+    return [{ ...run }.input, null];
+  }
+}
+
 /** Interpreter performs a program in one scope: the agent, or the function of a step. */
 export class Interpreter {
   /** What the agent returns. @type {unknown} */
@@ -77,6 +87,7 @@ export class Interpreter {
       case "ignore": return this.perform(it.inner).catch(() => {});
       case "try": return this.#try(it);
       case "history": return tell(job, "history", { messages: (await run.history()).messages });
+      case "inputs": return tell(job, "got", { label: "inputs", value: inputsOf(run) });
       case "fail": throw it.panics ? "the program fails" : new Error("the program fails");
     }
   }

@@ -56,6 +56,12 @@ def _fail(it: Json, word: str) -> NoReturn:
     raise failure
 
 
+def _first_input(run: runlog.Run) -> Json | None:
+    with contextlib.suppress(runlog.RunlogError):
+        return run.first_input
+    return None
+
+
 async def _quick(it: Json, _: runlog.Step) -> Any:
     return "x" * it["bytes"] if "bytes" in it else it["label"]
 
@@ -117,6 +123,8 @@ class Interpreter:
                 await self._try(it)
             case "history":
                 tell(job, "history", messages=run.messages)
+            case "inputs":
+                tell(job, "got", label="inputs", value=[run.input, _first_input(run)])
             case "fail":
                 _fail(it, "the program fails")
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 )
@@ -63,6 +64,8 @@ func (j job) do(ctx context.Context, it instruction) (err error) {
 		return j.try(ctx, it)
 	case "history":
 		return j.history(ctx)
+	case "inputs":
+		return j.inputs(ctx)
 	case "fail":
 		if it.Panics {
 			panic(errProgram)
@@ -269,5 +272,14 @@ func (j job) history(ctx context.Context) error {
 		messages = append(messages, m.Raw)
 	}
 	j.tell("history", details{"messages": messages})
+	return nil
+}
+
+func (j job) inputs(ctx context.Context) error {
+	first, err := steps.FirstInput(ctx)
+	if err != nil && !errors.Is(err, client.ErrNoFirstInput) {
+		return err
+	}
+	j.tell("got", details{"label": "inputs", "value": []any{ctx.Value(inputKey{}), first}})
 	return nil
 }

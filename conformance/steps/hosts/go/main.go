@@ -35,7 +35,7 @@ type serveOptions struct {
 	Agent, Prefix, Version    string
 	Concurrency, MaxTakeovers int
 	LeaseMs                   int64
-	Result                    bool
+	Result, Declared          bool
 }
 
 func connect() *client.Client {

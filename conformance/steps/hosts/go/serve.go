@@ -35,10 +35,22 @@ func serve(j job, o serveOptions) (drain func(within time.Duration)) {
 
 // answer performs the program in the input of a run.
 func (o serveOptions) answer(ctx context.Context, run event.Run) error {
+	if o.Declared {
+		return steps.TypedAgent[json.RawMessage, any](o.Agent).Agent(func(ctx context.Context, run event.Run, input json.RawMessage) (any, error) {
+			return nil, o.perform(ctx, run, input)
+		})(ctx, run)
+	}
 	history, err := steps.History(ctx)
 	if err != nil {
 		return err
 	}
+	return o.perform(ctx, run, history.Input)
+}
+
+// inputKey is the key of the agent's input in its context.
+type inputKey struct{}
+
+func (o serveOptions) perform(ctx context.Context, run event.Run, raw json.RawMessage) error {
 	var input struct {
 		ForwardedProps struct {
 			Job      job
@@ -46,7 +58,7 @@ func (o serveOptions) answer(ctx context.Context, run event.Run) error {
 			Versions map[string][]instruction
 		}
 	}
-	if err := json.Unmarshal(history.Input, &input); err != nil {
+	if err := json.Unmarshal(raw, &input); err != nil {
 		return err
 	}
 	work := input.ForwardedProps
@@ -54,5 +66,5 @@ func (o serveOptions) answer(ctx context.Context, run event.Run) error {
 		work.Program = program
 	}
 	work.Job.tell("called", details{"epoch": run.Epoch, "callerStatus": run.CallerStatus})
-	return work.Job.perform(ctx, work.Program)
+	return work.Job.perform(context.WithValue(ctx, inputKey{}, raw), work.Program)
 }
