@@ -326,6 +326,25 @@ paths:
                   returned: {type: string, description: "The first 32 KiB of the JSON that the agent of a child has returned, unless it is the run's result."}
                   tail: {$ref: "#/components/schemas/Number"}
         default: {$ref: "#/components/responses/Problem"}
+  /v1/runs/{runId}/first-input:
+    parameters:
+      - $ref: "#/components/parameters/RunId"
+    get:
+      operationId: getFirstInput
+      tags: [projections]
+      summary: The input of the run with which this run's chain of answers and retries began.
+      description: The caller needs read on both runs. The answer sees all acknowledged writes.
+      responses:
+        "200":
+          description: The input is {} if that run had none, and null if that run is deleted.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [input]
+                properties:
+                  input: {type: object, nullable: true}
+        default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/usage:
     parameters:
       - $ref: "#/components/parameters/RunId"
@@ -2844,6 +2863,7 @@ components:
         forced: {type: boolean, description: The run is a retry with force.}
         deferOn: {type: array, items: {$ref: "#/components/schemas/Status"}, description: The ends of its caller after which a deferred child runs.}
         callerStatus: {$ref: "#/components/schemas/Status"}
+        cancelWaits: {type: boolean, description: "A cancel is requested, and the end of the run lets other work begin: it has a deferred child, a limit or a schedule, or its agent has a concurrency. Its host should end it only when its own work has stopped. Only GET of one run has it."}
         retryOf: {type: string, description: The failed run that this one continues.}
         firstRunId: {type: string, description: "The run with which the chain of retries began. It gives a host the input, the history and the keys of steps."}
         createdBy: {$ref: "#/components/schemas/Creator"}

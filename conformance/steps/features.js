@@ -33,7 +33,7 @@ export const features = [
     leaseMs: { python: "Client.__init__.lease" },
     takeoverMs: { python: "Client.__init__.takeover" },
   }],
-  ["log.ask", "Client.ask", "client.Client.CreateRun client.NewRun", { key: { go: "IdempotencyKey" }, retainMs: { python: "retain_ms" } }],
+  ["log.ask", "Client.ask", "client.Client.CreateRun client.NewRun", { key: { go: "IdempotencyKey" } }],
   ["log.retry", "Client.retry", "client.Client.Retry", { force: { go: "client.Client.ForceRetry" } }],
   ["log.serve", "Client.serve", "steps.Host.Serve steps.Host steps.Config", { onTakeover: { python: emits, go: "client.Handle.Replay" } }],
   ["log.handler", "Client.handler", instead("steps.Host.Serve steps.Host.Idle steps.Config.Drain", "a timer closes `Drain`, and `Serve` returns when the process may be frozen"), {
@@ -57,7 +57,7 @@ export const features = [
   ["log.sync", "Client.sync", "client.Client.Sync client.SyncQuery", { from: { python: "offset" } }],
   ["log.transcript", "Client.transcript", "client.Client.Transcript", { scope: { go: "client.Client.Branch" } }],
   ["log.patchRun", "Client.patch_run", "client.Client.PatchRun", { retainMs: { go: "client.Client.Retain" } }],
-  ["log.schedule", "Client.schedule", "client.Client.PutSchedule event.SchedulePlan", { retainMs: { python: "retain_ms" } }],
+  ["log.schedule", "Client.schedule", "client.Client.PutSchedule event.SchedulePlan"],
   ["log.schedules", "Client.schedules", "client.Client.Schedules"],
   ["log.unschedule", "Client.unschedule", "client.Client.DeleteSchedule"],
   ["log.patchThread", "Client.patch_thread", "client.Client.PatchThread"],

@@ -23,6 +23,7 @@ var laws = []law{
 	{"a retry is refused only for a reason", retriesAreRefusedForReasons},
 	{"a retry after a compensation needs force", compensationsNeedForce},
 	{"no effect begins below a cancelled run", cancelsStopEverything},
+	{"a cancel waits for running functions", cancelsWaitForFunctions},
 	{"a deferred child runs after the right end", deferredChildrenRun},
 
 	{"each effect has one key", effectsHaveOneKey},

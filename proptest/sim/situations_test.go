@@ -62,6 +62,7 @@ func situations() []situation {
 		{"a step panics", inAttempt(func(a *attempt) bool { return a.end == panicked })},
 		{"a step hangs until its timeout", inOutcome(func(o *outcome) bool { return o.Hangs && o.failure != nil })},
 		{"a step hangs until its run times out", inAttempt(func(a *attempt) bool { return a.end == hung && a.TimeoutMs == 0 })},
+		{"a stop waits for a function", func(h *history) bool { return slices.ContainsFunc(h.attempts, h.holdsUpAStop) }},
 		{"an inbox hears a message", inOutcome(func(o *outcome) bool { return o.Op == program.OpInbox && o.value != "" })},
 		{"a nap wins a race", inOutcome(func(o *outcome) bool { return o.Op == program.OpNap && o.Outer != nil && o.Outer.Op == program.OpRace })},
 		{"a call times out", failure(program.OpCall, event.CodeStepTimeout)},

@@ -49,7 +49,7 @@ class _RunOptions(TypedDict, total=False):
     limit: Limit | None
     priority: Priority | None
     timeout: float | timedelta | None
-    retain_ms: int | None
+    retain: float | timedelta | None
     metadata: dict[str, Any] | None
 
 
@@ -354,7 +354,7 @@ class Client:
         start_at: datetime | float | None = None,
         limit: Limit | None = None,
         timeout: float | timedelta | None = None,
-        retain_ms: int | None = None,
+        retain: float | timedelta | None = None,
         keep_waiting: bool | None = None,
         priority: Priority | None = None,
         metadata: dict[str, Any] | None = None,
@@ -371,7 +371,7 @@ class Client:
         - `start_at` makes the run wait until a datetime, or until a time in seconds since 1970.
         - `limit` makes the run wait while `max` runs with this `key` have a host.
         - `timeout` makes the run fail with the code `run_timeout` this long after its first host has got it.
-        - `retain_ms` is for how many milliseconds the run is kept after its end, or -1 for ever.
+        - `retain` is how long the run is kept after its end. `math.inf` is for ever.
         - `keep_waiting` lets the run wait however long no host is alive, so it never ends as `lost`. Use it for jobs.
           The default is that of the client.
         - `priority` orders the ready runs of one tenant. Children, answers and retries inherit it, and `keep_waiting`.
@@ -388,7 +388,7 @@ class Client:
         members |= {"takeoverMs": milliseconds(window), "onBusy": on_busy, "threadId": thread_id}
         members |= {"parentRunId": parent_run_id, "newBranch": flag_of(new_branch, "new_branch") or None}
         keeps = self._keep_waiting if keep_waiting is None else flag_of(keep_waiting, "keep_waiting")
-        members |= {"keepWaiting": keeps or None, "startAt": start_time(start_at), "retainMs": retain_ms}
+        members |= {"keepWaiting": keeps or None, "startAt": start_time(start_at), "retainMs": _retain_ms(retain)}
         members |= {"runId": await self._new_run_id(thread_id, key) if run_id is None else run_id}
         return typed_id(self._tenant.in_program(await self._session.asking.ask(self._tenant.sent(members), key)), agent)
 
@@ -438,7 +438,7 @@ class Client:
         limit: Limit | None = None,
         priority: Priority | None = None,
         timeout: float | timedelta | None = None,
-        retain_ms: int | None = None,
+        retain: float | timedelta | None = None,
         metadata: dict[str, Any] | None = None,
     ) -> dict[str, Any]:
         """Creates or replaces a schedule, and returns it. `next` has its next times in milliseconds since 1970.
@@ -453,9 +453,9 @@ class Client:
         """
         members = _run_members(input, agent, limit, priority, timeout, metadata)
         members |= {"cron": cron, "zone": zone, "paused": paused}
-        if retain_ms is not None:
-            members["retainMs"] = retain_ms
-            await self._levels.require(CHANGES, "retain_ms of a schedule")
+        if retain is not None:
+            members["retainMs"] = _retain_ms(retain)
+            await self._levels.require(CHANGES, "retain of a schedule")
         await self._levels.require(JOBS, "schedules")
         return self._received(
             await self._nodes.send("PUT", schedule_path(self._tenant.in_cluster(schedule_id)), members)

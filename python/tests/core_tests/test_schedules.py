@@ -43,6 +43,6 @@ async def test_a_second_call_keeps_the_next_time_and_a_pause(stage: Stage) -> No
 
 async def test_a_run_and_a_schedule_take_a_retention(stage: Stage) -> None:
     log, name = stage.log, stage.thread_id
-    assert (await log.run(await stage.ask({}, retain_ms=-1)))["retainMs"] == -1
-    assert (await log.schedule(name, {}, cron="@daily", retain_ms=0))["retainMs"] == 0
+    assert (await log.run(await stage.ask({}, retain=float("inf"))))["retainMs"] == -1
+    assert (await log.schedule(name, {}, cron="@daily", retain=0))["retainMs"] == 0
     await log.unschedule(name)
