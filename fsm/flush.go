@@ -145,7 +145,7 @@ func (f *flusher) flush() *stored.Overlay {
 	if f.cfg.beforeWrite != nil {
 		f.cfg.beforeWrite()
 	}
-	err := s.Store.Write(o, hung.Start)
+	names, err := f.write(o, hung.Start)
 	hung.Stop()
 	if err != nil {
 		s.Fatal(fmt.Errorf("fsm: flush up to index %d: %w", o.Meta.Index, err))
@@ -156,13 +156,21 @@ func (f *flusher) flush() *stored.Overlay {
 	}
 	f.metrics.flushed(start, o)
 	s.Mu.Lock()
-	s.Drop()
+	s.Drop(names)
 	s.Changed.Broadcast()
 	s.Mu.Unlock()
 	f.flushes.set(o.Meta.Index)
-	if err := s.BalanceNames(); err != nil {
-		s.Fatal(fmt.Errorf("fsm: after the flush up to index %d: %w", o.Meta.Index, err))
-		return nil
-	}
 	return o
+}
+
+// write writes the frozen overlay, and returns the index of names that includes it.
+func (f *flusher) write(o *stored.Overlay, alive func()) (names stored.NameIndex, err error) {
+	if err := f.state.Store.Write(o, alive); err != nil {
+		return names, err
+	}
+	alive()
+	if names, err = f.state.WrittenNames(o); err != nil {
+		o.Written.Retire()
+	}
+	return names, err
 }

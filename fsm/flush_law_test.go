@@ -163,7 +163,11 @@ func (m *machine) flushSome(t tb, rest []stored.Pair, n int) []stored.Pair {
 	now := stored.NewStoreView(m.state.Store)
 	if rest = rest[n:]; len(rest) == 0 {
 		m.state.Frozen.Written = now
-		m.state.Drop()
+		names, err := m.state.WrittenNames(m.state.Frozen)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.state.Drop(names)
 	} else {
 		m.state.Latest.Retire()
 		m.state.Latest = now

@@ -71,26 +71,31 @@ func DecodeName(value []byte) (n NameEntry, err error) {
 // namePurged stands in the place of a name's flag when retention deleted its run.
 const namePurged = 2
 
-// FindName reads what a run's name stands for. The entry is zero if p proves that no run ever had the name.
-func FindName(txn *badger.Txn, id event.RunID, p NameProof) (NameEntry, error) {
-	value, found, err := p.lookUp(txn, NameKey(id))
+// FindName reads what a run's name stands for. The entry is zero if x proves that the name is not in use.
+func FindName(txn *badger.Txn, id event.RunID, x NameIndex) (NameEntry, error) {
+	value, found, err := x.lookUp(txn, NameKey(id))
 	if !found {
 		return NameEntry{}, err
 	}
 	return DecodeName(value)
 }
 
-// AddRunName notes that a run's id is used for the first time.
-func (o *Overlay) AddRunName(id event.RunID) {
-	o.Meta.Names++
-	o.Meta.NameSum.Xor(FingerprintOf(id))
-	o.NewNames = append(o.NewNames, NameKey(id))
-}
+// AddRunName notes that a run gets an id which was not in use.
+func (o *Overlay) AddRunName(id event.RunID) { o.countRunName(id, +1) }
 
 // AddThreadName notes that a thread gets its first run.
-func (o *Overlay) AddThreadName(id event.ThreadID) {
-	fp := FingerprintOf(id)
-	o.Meta.Threads++
-	o.Meta.ThreadSum.Xor(fp)
-	o.NewNames = append(o.NewNames, ThreadHeadKey(fp))
+func (o *Overlay) AddThreadName(id event.ThreadID) { o.countThreadName(FingerprintOf(id), +1) }
+
+// countRunName notes that a name comes (+1) or goes (-1).
+func (o *Overlay) countRunName(id event.RunID, by int) {
+	o.Meta.Names += uint64(by)
+	o.Meta.NameSum.Xor(FingerprintOf(id))
+	o.nameChanges[string(NameKey(id))] += by
+}
+
+// countThreadName notes that a thread's head comes (+1) or goes (-1).
+func (o *Overlay) countThreadName(thread Fingerprint, by int) {
+	o.Meta.Threads += uint64(by)
+	o.Meta.ThreadSum.Xor(thread)
+	o.nameChanges[string(ThreadHeadKey(thread))] += by
 }

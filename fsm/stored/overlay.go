@@ -14,7 +14,6 @@ type Overlay struct {
 	Meta Meta
 
 	Names      map[event.RunID]NameEntry
-	NewNames   [][]byte // the keys of runs and threads that the [NameIndex] gets after the flush
 	Runs       map[StreamID]*Run
 	Changed    map[StreamID]change
 	Chunks     map[StreamID]*Chunk
@@ -34,6 +33,8 @@ type Overlay struct {
 	// doomedStreams are deleted streams and their names; swept are deleted runs that no fork reads any more.
 	DoomedStreams map[StreamID]event.StreamName
 	Swept         map[StreamID]struct{}
+
+	nameChanges map[string]int // by key: +1 if the [NameIndex] gets it after the flush, and -1 if it loses it
 
 	Pairs map[string][]byte // keys and values that are written as they are
 
@@ -88,6 +89,7 @@ func NewOverlay() *Overlay {
 		relabelled: make(map[StreamID]labelled),
 		locks:      make(map[event.LockName]*Lock),
 
+		nameChanges:   make(map[string]int),
 		threadOverlay: newThreadOverlay(),
 
 		StreamNames:   make(map[event.StreamName]NameEntry),

@@ -29,9 +29,21 @@ type Resident struct {
 	AccessKeys  map[event.KeyID]*event.Key
 }
 
-// LoadResident reads the resident part and proves it against the counts stored with it.
+// LoadResident reads the resident part and proves it against the counts stored with it. Call it once for a store.
 func (s *Store) LoadResident() (Resident, error) {
-	res := Resident{Names: newNameIndex(defaultNameLimits), OpenRuns: newOpenRuns(), Locks: make(map[event.LockName]*Lock),
+	res, err := s.loadWithoutNames()
+	if err != nil {
+		return res, err
+	}
+	empty := newNameIndex(s.Dir(), defaultNameLimits)
+	s.names = empty.pages
+	err = s.View(func(txn *badger.Txn) (err error) { res.Names, err = empty.loaded(txn, &res.Meta); return err })
+	return res, err
+}
+
+// loadWithoutNames is the part of LoadResident that writes no file.
+func (s *Store) loadWithoutNames() (Resident, error) {
+	res := Resident{OpenRuns: newOpenRuns(), Locks: make(map[event.LockName]*Lock),
 		StreamNames: newNameSet(), Sources: make(map[StreamID]uint64), Roster: new(event.Roster), Agents: new(event.Agents), Archive: NewArchive(), AccessKeys: make(map[event.KeyID]*event.Key)}
 	err := s.View(func(txn *badger.Txn) error {
 		if err := s.loadFlushes(txn); err != nil {
@@ -45,9 +57,6 @@ func (s *Store) LoadResident() (Resident, error) {
 			return fmt.Errorf("read meta: %w", err)
 		}
 		if err := item.Value(func(sealed []byte) (err error) { res.Meta, err = decodeMeta(sealed); return err }); err != nil {
-			return err
-		}
-		if res.Names, err = loadNameIndex(txn, &res.Meta, defaultNameLimits); err != nil {
 			return err
 		}
 		if err := res.loadLocks(txn); err != nil {

@@ -20,6 +20,7 @@ type Store struct {
 
 	openedAt  uint64 // the number of the last flush when the store was opened
 	threadIDs threadIDsProgress
+	names     *namePages // of the index that LoadResident has built
 }
 
 // newStore opens the store in a directory, or in memory if dir is empty. It fails if a transaction cannot have the parts
@@ -48,7 +49,7 @@ func newStore(dir string, readOnly bool, log *slog.Logger) (*Store, error) {
 
 // Close waits for the views that still read and closes the database.
 func (s *Store) Close() error {
-	err := s.DB.Close()
+	err := errors.Join(s.DB.Close(), s.names.close())
 	s.Packer.close()
 	if err != nil {
 		return fmt.Errorf("fsm: close: %w", err)

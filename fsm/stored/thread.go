@@ -138,9 +138,9 @@ func GetThread(txn *badger.Txn, thread Fingerprint) (ThreadHead, error) {
 	return decodeThread(value)
 }
 
-// FindThreadHead reads a thread's head. The head is zero if p proves that the thread never had a run.
-func FindThreadHead(txn *badger.Txn, thread Fingerprint, p NameProof) (ThreadHead, error) {
-	value, found, err := p.lookUp(txn, ThreadHeadKey(thread))
+// FindThreadHead reads a thread's head. The head is zero if x proves that there is none.
+func FindThreadHead(txn *badger.Txn, thread Fingerprint, x NameIndex) (ThreadHead, error) {
+	value, found, err := x.lookUp(txn, ThreadHeadKey(thread))
 	if !found {
 		return ThreadHead{}, err
 	}

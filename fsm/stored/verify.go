@@ -44,7 +44,7 @@ func VerifyState(ctx context.Context, dir string) (Report, error) {
 }
 
 func (st *Store) verify(ctx context.Context) (Report, error) {
-	if _, err := st.LoadResident(); err != nil {
+	if _, err := st.loadWithoutNames(); err != nil { // Prove counts the names
 		return Report{}, err
 	}
 	return st.Prove(func(int) error { return ctx.Err() })

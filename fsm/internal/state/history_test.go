@@ -52,7 +52,7 @@ func TestNamesOnDisk(t *testing.T) {
 	}
 	undecided := 0
 	for n := uint64(runs); undecided < 3; n++ {
-		if lacks, _ := m.State.Names().Lacks(stored.NameKey(historyRun(n))); lacks {
+		if m.State.Names().Lacks(stored.NameKey(historyRun(n))) {
 			continue
 		}
 		undecided++

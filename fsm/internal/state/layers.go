@@ -51,14 +51,11 @@ func (l *layers) Cut() {
 }
 
 // Drop removes the frozen overlay, which is now in Badger. Data that will probably be read soon goes into the cache.
-// The caller must hold the lock exclusively.
-func (l *layers) Drop() {
+// names comes from [layers.WrittenNames]. The caller must hold the lock exclusively.
+func (l *layers) Drop(names stored.NameIndex) {
 	o := l.Frozen
 	l.Latest.Retire()
-	l.Latest = o.Written
-	for _, key := range o.NewNames {
-		l.names.Add(key)
-	}
+	l.Latest, l.names = o.Written, names
 	for id, n := range o.Names {
 		l.Cache.names.Add(id, n)
 	}
@@ -157,18 +154,8 @@ func (l *layers) ResetCaches(recentBytes int) {
 	l.Cache, l.recent = newCache(), recentChunks{limit: recentBytes}
 }
 
-// BalanceNames splits the long ranges of the index of names. Only the flusher can call it, between two flushes. It reads
-// the disk without the lock.
-func (s *State) BalanceNames() error {
-	s.Mu.RLock()
-	view := s.View()
-	s.Mu.RUnlock()
-	defer view.Close()
-	next, changed, err := s.names.Balanced(view.Txn)
-	if changed {
-		s.Mu.Lock()
-		s.names = next
-		s.Mu.Unlock()
-	}
-	return err
+// WrittenNames returns the index of names that includes the frozen overlay. Only the flusher can call it, once, after it has
+// written that overlay. It can wait for the disk, and needs no lock.
+func (l *layers) WrittenNames(frozen *stored.Overlay) (stored.NameIndex, error) {
+	return l.names.After(frozen, frozen.Written.Txn)
 }

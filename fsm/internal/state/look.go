@@ -42,16 +42,17 @@ func (s *State) Look(f func() error) error {
 		if !ok {
 			return err
 		}
-		if err := miss.load(miss.view.Txn); err != nil {
-			miss.view.Close()
-			return err
-		}
+		err = miss.load(miss.view.Txn)
 		s.Mu.RLock()
-		if s.Latest == miss.view { // otherwise it can be older than data that a flush has put into the cache
+		// After a flush, the cache can have newer data, and the pages of the old index of names can be overwritten.
+		current := s.Latest == miss.view
+		if current && err == nil {
 			miss.keep()
 		}
 		s.Mu.RUnlock()
-		miss.view.Close()
+		if miss.view.Close(); current && err != nil {
+			return err
+		}
 	}
 }
 

@@ -44,12 +44,11 @@ func (l *runLookup) FindName(id event.RunID) (stored.NameEntry, error) {
 	}
 	n, ok := l.Cache.names.Get(id)
 	if !ok {
-		lacks, proof := l.names.Lacks(stored.NameKey(id))
-		if lacks {
+		if l.names.Lacks(stored.NameKey(id)) {
 			return stored.NameEntry{}, event.ErrRunNotFound
 		}
 		var err error
-		if n, err = l.fetchName(id, proof); err != nil {
+		if n, err = l.fetchName(id, l.names); err != nil {
 			return n, err
 		}
 	}
@@ -59,10 +58,10 @@ func (l *runLookup) FindName(id event.RunID) (stored.NameEntry, error) {
 	return n, nil
 }
 
-func (l *runLookup) fetchName(id event.RunID, proof stored.NameProof) (stored.NameEntry, error) {
+func (l *runLookup) fetchName(id event.RunID, names stored.NameIndex) (stored.NameEntry, error) {
 	var n stored.NameEntry
 	err := l.fetch(func(txn *badger.Txn) (err error) {
-		n, err = stored.FindName(txn, id, proof)
+		n, err = stored.FindName(txn, id, names)
 		return err
 	}, func() { l.Cache.names.Add(id, n) })
 	return n, err

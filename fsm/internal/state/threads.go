@@ -22,13 +22,13 @@ func (l *threadLookup) FindThread(id event.ThreadID) (stored.ThreadHead, error) 
 		return t, nil
 	}
 	fp := stored.FingerprintOf(id)
-	lacks, proof := l.names.Lacks(stored.ThreadHeadKey(fp))
-	if lacks {
+	names := l.names
+	if names.Lacks(stored.ThreadHeadKey(fp)) {
 		return stored.ThreadHead{}, nil
 	}
 	var t stored.ThreadHead
 	err := l.fetch(func(txn *badger.Txn) (err error) {
-		t, err = stored.FindThreadHead(txn, fp, proof)
+		t, err = stored.FindThreadHead(txn, fp, names)
 		return err
 	}, func() { l.Cache.Threads.Add(id, t) })
 	return t, err

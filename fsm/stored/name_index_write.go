@@ -1,0 +1,173 @@
+package stored
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/dgraph-io/badger/v4"
+)
+
+// loaded returns an empty index with all names added. It compares them with the numbers and sums in meta.
+func (x NameIndex) loaded(txn *badger.Txn, mt *Meta) (NameIndex, error) {
+	var runs, threads proof
+	w := treeWriter{pages: x.pages}
+	for i, kind := range nameKinds {
+		boundsOfKind(kind).divide(txn, x.keys/2, func(key []byte) {
+			if kind == KeyName {
+				runs.add(FingerprintOf(string(key[1:])))
+			} else {
+				threads.add(Fingerprint(key[1:]))
+			}
+		}, func(e pageEntry) { w.push(0, e) })
+		x.roots[i] = w.finish()
+	}
+	if runs != (proof{mt.Names, mt.NameSum}) {
+		return x, fmt.Errorf("%w: %d run ids are stored, there must be %d", ErrDamaged, runs.count, mt.Names)
+	}
+	if threads != (proof{mt.Threads, mt.ThreadSum}) {
+		return x, fmt.Errorf("%w: %d threads are stored, there must be %d", ErrDamaged, threads.count, mt.Threads)
+	}
+	return x, w.err
+}
+
+// After returns the index of the view that a flush of o has produced. x must be the newest index. It can be used until the
+// next call, which overwrites its pages. After that its lookups can fail, but give no wrong answer.
+func (x NameIndex) After(o *Overlay, written *badger.Txn) (NameIndex, error) {
+	x.pages.recycle()
+	u := treeUpdate{treeWriter: treeWriter{pages: x.pages}, txn: written, keys: x.keys}
+	for key, by := range o.nameChanges {
+		if by != 0 {
+			u.changes = append(u.changes, nameChange{[]byte(key), by > 0})
+		}
+	}
+	slices.SortFunc(u.changes, func(a, b nameChange) int { return bytes.Compare(a.key, b.key) })
+	for i, kind := range nameKinds {
+		switch all := boundsOfKind(kind); {
+		case !u.concerns(all):
+		case x.roots[i] == pageRef{}:
+			x.roots[i] = u.root(0, u.changeRange(nameRange{}, all))
+		default:
+			x.roots[i] = u.root(u.changePage(x.roots[i], all))
+		}
+	}
+	return x, u.err
+}
+
+// treeWriter writes the pages of a tree, and keeps the first error.
+type treeWriter struct {
+	pages   *namePages
+	pending [][]pageEntry // of push, by height
+	err     error
+}
+
+// pack writes entries to as many pages as they need, and returns the entries for these pages.
+func (w *treeWriter) pack(height byte, entries []pageEntry) []pageEntry {
+	switch half := len(entries) / 2; {
+	case len(entries) == 0 || w.err != nil:
+		return nil
+	case pageSize(entries) > namePageBytes:
+		return append(w.pack(height, entries[:half]), w.pack(height, entries[half:])...)
+	}
+	var ref pageRef
+	ref, w.err = w.pages.write(newNamePage(height, entries))
+	return []pageEntry{{entries[0].from, ref.encode()}}
+}
+
+// root writes the top of a tree, given all entries of one height.
+func (w *treeWriter) root(height byte, entries []pageEntry) pageRef {
+	switch {
+	case len(entries) == 0:
+		return pageRef{}
+	case len(entries) == 1 && height > 0:
+		return decodePageRef(entries[0].body)
+	}
+	return w.root(height+1, w.pack(height, entries))
+}
+
+// push adds entries to the end of a new tree. It keeps only the last page of each height in memory.
+func (w *treeWriter) push(height byte, entries ...pageEntry) {
+	if int(height) == len(w.pending) {
+		w.pending = append(w.pending, nil)
+	}
+	for _, e := range entries {
+		if pageSize(w.pending[height])+e.size() > namePageBytes {
+			w.push(height+1, w.pack(height, w.pending[height])...)
+			w.pending[height] = nil
+		}
+		w.pending[height] = append(w.pending[height], e)
+	}
+}
+
+// finish returns the root of the tree that push has built.
+func (w *treeWriter) finish() pageRef {
+	var below []pageEntry
+	for height, entries := range w.pending {
+		below = w.pack(byte(height), append(entries, below...))
+	}
+	root := w.root(byte(len(w.pending)), below)
+	w.pending = nil
+	return root
+}
+
+// treeUpdate writes copies of the pages that a flush has changed.
+type treeUpdate struct {
+	treeWriter
+	txn     *badger.Txn
+	keys    uint32       // the most in a range
+	changes []nameChange // those that remain, in order
+}
+
+type nameChange struct {
+	key   []byte
+	added bool
+}
+
+func (u *treeUpdate) concerns(b keyBounds) bool {
+	return u.err == nil && len(u.changes) > 0 && b.endsAfter(u.changes[0].key)
+}
+
+// changePage returns the new entries of a page.
+func (u *treeUpdate) changePage(ref pageRef, bounds keyBounds) (height byte, entries []pageEntry) {
+	var page namePage
+	if page, u.err = u.pages.read(ref); u.err != nil {
+		return 0, nil
+	}
+	u.pages.replaced = append(u.pages.replaced, ref.slot)
+	page.each(bounds, func(body []byte, b keyBounds) bool {
+		switch {
+		case !u.concerns(b):
+			entries = append(entries, pageEntry{b.from, body})
+		case page.height() == 0:
+			entries = append(entries, u.changeRange(decodeNameRange(body), b)...)
+		default:
+			entries = append(entries, u.pack(u.changePage(decodePageRef(body), b))...)
+		}
+		return true
+	})
+	return page.height(), entries
+}
+
+// changeRange returns the ranges that replace r. If its filter is full, they are read from Badger.
+func (u *treeUpdate) changeRange(r nameRange, b keyBounds) (entries []pageEntry) {
+	for ; u.concerns(b); u.changes = u.changes[1:] {
+		if c := u.changes[0]; c.added {
+			r.add(c.key)
+		} else {
+			r.remove(c.key)
+		}
+	}
+	switch {
+	case r.keys == 0:
+		return nil
+	case r.added <= u.keys:
+		return []pageEntry{{b.from, r.encode()}}
+	}
+	var got rangeSum
+	parts := max(1, (r.keys+u.keys/4)/(u.keys/2)) // each is about half full
+	b.divide(u.txn, (r.keys+parts-1)/parts, func(key []byte) { got.add(xxhash.Sum64(key)) }, func(e pageEntry) { entries = append(entries, e) })
+	u.err = cmp.Or(u.err, r.compare(got, b))
+	return entries
+}

@@ -1,0 +1,124 @@
+package stored
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// nameRange describes neighbouring keys of one kind.
+type nameRange struct {
+	rangeSum
+	added  uint32    // how many keys the filter has. A removed key stays in it
+	filter [512]byte // a Bloom filter, in which a key sets four bits
+}
+
+const nameRangeBytes = 16 + len(nameRange{}.filter)
+
+func (r *nameRange) encode() []byte {
+	b := binary.BigEndian.AppendUint32(make([]byte, 0, nameRangeBytes), r.keys)
+	b = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, r.sum), r.added)
+	return append(b, r.filter[:]...)
+}
+
+func decodeNameRange(b []byte) nameRange {
+	return nameRange{rangeSum{binary.BigEndian.Uint32(b), binary.BigEndian.Uint64(b[4:])}, binary.BigEndian.Uint32(b[12:]), [512]byte(b[16:])}
+}
+
+func filterBits(hash uint64) [4]uint64 {
+	return [4]uint64{hash % 4096, hash >> 12 % 4096, hash >> 24 % 4096, hash >> 36 % 4096}
+}
+
+func (r *nameRange) add(key []byte) {
+	hash := xxhash.Sum64(key)
+	r.rangeSum.add(hash)
+	r.added++
+	for _, bit := range filterBits(hash) {
+		r.filter[bit/8] |= 1 << (bit % 8)
+	}
+}
+
+func (r *nameRange) remove(key []byte) { r.keys, r.sum = r.keys-1, r.sum-xxhash.Sum64(key) }
+
+// lacks reports whether the filter proves that a key is absent.
+func (r *nameRange) lacks(key []byte) bool {
+	for _, bit := range filterBits(xxhash.Sum64(key)) {
+		if r.filter[bit/8]&(1<<(bit%8)) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// rangeSum is the number of some keys, and the sum of their hashes.
+type rangeSum struct {
+	keys uint32
+	sum  uint64
+}
+
+func (s *rangeSum) add(hash uint64) { s.keys, s.sum = s.keys+1, s.sum+hash }
+
+// compare fails with [ErrDamaged] if other keys were read within the bounds.
+func (s *rangeSum) compare(got rangeSum, b keyBounds) error {
+	if got != *s {
+		return fmt.Errorf("%w: a range of keys of kind %q has %d names, it must have %d with another sum", ErrDamaged, b.from[0], got.keys, s.keys)
+	}
+	return nil
+}
+
+// keyBounds selects keys of one kind. to is not included.
+type keyBounds struct{ from, to []byte }
+
+func boundsOfKind(kind byte) keyBounds { return keyBounds{[]byte{kind}, []byte{kind + 1}} }
+
+func (b keyBounds) endsAfter(key []byte) bool { return bytes.Compare(key, b.to) < 0 }
+
+// each calls f with the names of runs or the heads of threads, in order, until f returns false.
+func (b keyBounds) each(txn *badger.Txn, f func(*badger.Item) bool) {
+	// Without AllVersions, one step would read all removed keys up to the next existing one, far beyond the bounds.
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: b.from[:1], AllVersions: true})
+	defer it.Close()
+	var last []byte // its newest version was seen
+	places := 0     // in a row
+	for it.Seek(b.from); it.Valid() && b.endsAfter(it.Item().Key()); {
+		const headLength = 1 + len(Fingerprint{}) // longer keys are the places in a thread
+		switch key := it.Item().Key(); {
+		case bytes.Equal(key, last):
+		case key[0] == KeyName || len(key) == headLength:
+			last, places = append(last[:0], key...), 0
+			if !it.Item().IsDeletedOrExpired() && !f(it.Item()) {
+				return
+			}
+		case places == badgerdb.StepsPerSeek: // Apply can be waiting, and a thread can have any length
+			it.Seek(slices.Concat(key[:headLength], bytes.Repeat([]byte{0xff}, len(key))))
+			continue
+		default:
+			places++
+		}
+		it.Next()
+	}
+}
+
+// divide reads the keys and shows each to see. It passes them to take in ranges of the given length.
+func (b keyBounds) divide(txn *badger.Txn, length uint32, see func(key []byte), take func(pageEntry)) {
+	from, r := b.from, nameRange{}
+	b.each(txn, func(item *badger.Item) bool {
+		key := item.Key()
+		if r.keys >= length && len(key) < namePageBytes/8 { // a page must have room for several entries
+			take(pageEntry{from, r.encode()})
+			from, r = bytes.Clone(key), nameRange{}
+		}
+		r.add(key)
+		see(key)
+		return true
+	})
+	if r.keys > 0 {
+		take(pageEntry{from, r.encode()})
+	}
+}
