@@ -50,6 +50,7 @@ func BenchmarkAge(b *testing.B) {
 				m.FlushNow(b)
 			}
 			b.ReportMetric((cpuMicroseconds(b)-before)/float64(b.N*perFlush), "cpu-µs/run")
+			b.ReportMetric(float64(m.State.Meta().Names), "stored-runs")
 		})
 	}
 }

@@ -136,6 +136,7 @@ func (u *treeUpdate) changePage(ref pageRef, bounds keyBounds) (height byte, ent
 		return 0, nil
 	}
 	u.pages.replaced = append(u.pages.replaced, ref.slot)
+	entries = make([]pageEntry, 0, len(page)/page.entryAt(1).size()+2)
 	page.each(bounds, func(body []byte, b keyBounds) bool {
 		switch {
 		case !u.concerns(b):
