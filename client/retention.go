@@ -23,7 +23,13 @@ func (c *operator) Retention(ctx context.Context) (event.Retention, error) {
 // SetRetention sets how long the cluster keeps ended runs. The zero value keeps all of them. Runs that exceed
 // the new retention are soon deleted for ever. It is safe to send the same retention again.
 func (c *operator) SetRetention(ctx context.Context, r event.Retention) error {
-	body, err := rawjson.Marshal(r)
+	body, err := rawjson.Marshal(struct {
+		event.Retention
+		ForgetAfterMs *int64 `json:"forgetAfterMs"` // without null, the cluster would keep its value
+	}{r, r.ForgetAfterMs})
+	if err == nil && r.ForgetAfterMs != nil { // an older node would ignore it
+		err = c.RequireLevel(ctx, event.LevelChanges, "forgotten ids")
+	}
 	if err == nil {
 		_, err = c.do(ctx, &call{method: http.MethodPut, path: retentionPath, body: body, repeatable: true})
 	}

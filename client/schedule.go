@@ -18,11 +18,15 @@ func schedulePath(id event.ScheduleID) string { return "/v1/schedules/" + url.Pa
 
 // PutSchedule creates or replaces a schedule, so a program can call it at each start. The next time stays if the expression and
 // the zone do. If paused is nil, a pause stays as it is. The credential must be a key with write on a prefix of the id.
+// RetainMs also needs delete.
 func (c *schedules) PutSchedule(ctx context.Context, id event.ScheduleID, plan event.SchedulePlan, paused *bool) (event.Schedule, error) {
 	body, err := rawjson.Marshal(struct {
 		event.SchedulePlan
 		Paused *bool `json:"paused,omitempty"`
 	}{plan, paused})
+	if err == nil && plan.RetainMs != nil {
+		err = c.RequireLevel(ctx, event.LevelChanges, "schedules with RetainMs")
+	}
 	if err != nil {
 		return event.Schedule{}, fmt.Errorf("put schedule %s: %w", id, err)
 	}

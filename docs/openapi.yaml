@@ -134,7 +134,7 @@ paths:
     delete:
       operationId: deleteRun
       tags: [runs]
-      summary: Delete an ended run. Its id stays used.
+      summary: Delete an ended run. Its id stays used until the cluster forgets it.
       responses:
         "204":
           description: Deleted.
@@ -2898,6 +2898,7 @@ components:
         priority: {type: string, enum: [high, normal, low]}
         timeoutMs: {type: integer, minimum: 1, maximum: 34560000000}
         metadata: {type: object}
+        retainMs: {$ref: "#/components/schemas/RetainMs"}
     Schedule:
       allOf:
         - $ref: "#/components/schemas/NewSchedule"
@@ -2907,6 +2908,7 @@ components:
             scheduleId: {type: string}
             next: {type: array, items: {type: integer}, description: "The next three times in milliseconds since 1970-01-01 UTC, also during a pause."}
             lastRunId: {$ref: "#/components/schemas/Id"}
+            skipped: {type: integer, description: "How many times in a row got no run, because the last run was open or the key had expired. Absent if 0."}
             expiresAt: {type: integer, description: "When the schedule's key expires. Later times create no run, until a PUT with another key."}
     Summary:
       type: object
@@ -2955,6 +2957,14 @@ components:
       properties:
         maxAgeMs: {type: integer, nullable: true, minimum: 60000, maximum: 3153600000000, description: "How long a run is kept after its end. null: no limit."}
         maxRuns: {type: integer, nullable: true, minimum: 1, description: "How many ended runs are kept. The runs that ended last are kept. null: no limit."}
+        forgetAfterMs:
+          type: integer
+          nullable: true
+          minimum: 86400001
+          maximum: 3153600000000
+          description: >-
+            How long the ids of deleted and purged runs, and of empty threads, stay in use. null: for ever. An answer then
+            leaves it out. If a request leaves it out, it stays as it is. Once an id is forgotten, epochs begin above 1.
         suspended: {type: boolean, description: The cluster was restored from a backup or recovered. No run is purged until the retention is set again.}
     ErasureState:
       type: string

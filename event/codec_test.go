@@ -92,6 +92,8 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		&FireSchedule{ID: "s", Version: 3, Next: Time(n)}, &FireSchedule{ID: "s", Run: &CreateRun{Run: run, Thread: "t", Job: Job{KeepWaiting: true}}},
 		GiveBack{run, e, Instance{1}, "m"}, FailGivenBack{run, e, n, 9},
 		&Conditional{Condition{Run: run, Tail: &n}, DeleteRun{run}},
+		SetRetention{Retention{ForgetAfterMs: ptr(int64(n))}}, ForgetRun{run}, ForgetPlaces{[16]byte{1, 15: 2}},
+		&PutSchedule{ID: "s", Plan: SchedulePlan{Cron: "@daily", RetainMs: ptr(int64(n))}},
 		TimeOut{run}, CreateRun{Run: run, Thread: "t", Caller: "c", TimeoutMs: 5, DeferOn: EveryEnd},
 		CreateRun{Run: run, Thread: "t", Retry: true, Force: true, Deferred: []DeferredChild{{Run: "d", Started: genEvent().Draw(t, "started"), Limit: Limit{"k", 2}, On: 3}}},
 	}).Draw(t, "lease command")
@@ -145,10 +147,15 @@ func TestEntryGolden(t *testing.T) {
 		"create_job_run": CreateRun{Run: "r1", Thread: "t1", Metadata: []byte(`{}`), Job: Job{true, PriorityHigh, 1_800_000_000_000}},
 		"create_job_key": &CreateKey{ID: "k", Grants: []Grant{{May: []Verb{MayCreate}, Thread: "t", Runs: &FixedRuns{Priority: PriorityLow}}}},
 
-		"put_schedule": &PutSchedule{"s", SchedulePlan{"@daily", "UTC", []byte(`{"a":1}`), "digest", Limit{"k", 2}, PriorityLow, 5000, []byte(`{}`)},
+		"put_schedule": &PutSchedule{"s", SchedulePlan{"@daily", "UTC", []byte(`{"a":1}`), "digest", Limit{"k", 2}, PriorityLow, 5000, []byte(`{}`), nil},
 			ScheduleOwner{"key", true}, ptr(true)},
 		"delete_schedule": DeleteSchedule{"s"},
 		"fire_schedule":   &FireSchedule{"s", 7, 1_800_000_060_000, &CreateRun{Run: "r1", Thread: "r1", Metadata: []byte(`{}`), Job: Job{true, "", 1_800_000_000_000}}},
+
+		"put_retained_schedule": &PutSchedule{ID: "s", Plan: SchedulePlan{Cron: "@daily", RetainMs: ptr(RetainForever)}},
+		"set_forgetting":        SetRetention{Retention{MaxRuns: ptr(int64(1000)), ForgetAfterMs: ptr(int64(172_800_000))}},
+		"forget_run":            ForgetRun{"r1"},
+		"forget_places":         ForgetPlaces{[16]byte{1, 15: 2}},
 
 		"give_back":       GiveBack{"r1", 3, InstanceOf("i"), "no step a#1"},
 		"fail_given_back": FailGivenBack{"r1", 3, 300, 4096},

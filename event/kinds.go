@@ -115,6 +115,13 @@ const (
 
 	KindConditional Kind = 170
 
+	// SetRetention has a second kind, which is used if the cluster must forget ids.
+	KindSetForgetting Kind = 175
+	KindForgetRun     Kind = 176
+	KindForgetPlaces  Kind = 177
+	// PutSchedule has a second kind, which is used if it sets how long the runs are kept.
+	KindPutRetainedSchedule Kind = 178
+
 	KindCancelWithQuestions Kind = 190
 )
 
@@ -237,6 +244,11 @@ var kinds = [...]kind{
 	KindFailGivenBack: {name: "FailGivenBack", level: LevelJobs, decode: decodeFailGivenBack, cost: divergenceCost},
 
 	KindConditional: {name: "Conditional", level: LevelChanges, grows: true}, // conditional.go adds its functions
+
+	KindSetForgetting:       {name: "SetForgetting", level: LevelChanges, decode: decodeSetForgetting, repeatable: always},
+	KindForgetRun:           {name: "ForgetRun", level: LevelChanges, decode: decodeForgetRun},
+	KindForgetPlaces:        {name: "ForgetPlaces", level: LevelChanges, decode: decodeForgetPlaces},
+	KindPutRetainedSchedule: {name: "PutRetainedSchedule", level: LevelChanges, decode: decodePutRetainedSchedule, grows: true, repeatable: always},
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

@@ -57,7 +57,7 @@ var ErrOffsetOutOfRange error = &OffsetOutOfRange{}
 // RunNotFound: no run with that id was ever created.
 type RunNotFound struct{}
 
-// RunDeleted: the run was deleted. Its id cannot be used again.
+// RunDeleted: the run was deleted. Its id cannot be used again until the cluster forgets it.
 type RunDeleted struct {
 	Purged bool `json:"purged,omitempty"` // deleted by retention, not by a request
 }

@@ -18,6 +18,9 @@ type Retention struct {
 	// created from a backup or recovered, because the restored runs may already be too old. Setting the retention again
 	// ends this.
 	Suspended bool `json:"suspended,omitempty"`
+	// ForgetAfterMs is how long the id of a deleted or purged run stays in use. It must be above 24 hours. If it is nil, the
+	// id stays for ever.
+	ForgetAfterMs *int64 `json:"forgetAfterMs,omitempty"`
 }
 
 // RetainForever is a retention time for a single run: the run is kept, whatever the cluster's [Retention] says.
@@ -44,13 +47,28 @@ type RetainPatch struct {
 }
 
 // Kind returns the command's number.
-func (SetRetention) Kind() Kind { return KindSetRetention }
+func (c SetRetention) Kind() Kind {
+	if c.ForgetAfterMs != nil {
+		return KindSetForgetting
+	}
+	return KindSetRetention
+}
 
 // Kind returns the command's number.
 func (PurgeRun) Kind() Kind { return KindPurgeRun }
 
 func (c SetRetention) encode(dst []byte) []byte {
-	return appendOptionalMs(appendOptionalMs(dst, c.MaxAgeMs), c.MaxRuns)
+	dst = appendOptionalMs(appendOptionalMs(dst, c.MaxAgeMs), c.MaxRuns)
+	if c.ForgetAfterMs != nil {
+		dst = binary.AppendVarint(dst, *c.ForgetAfterMs)
+	}
+	return dst
+}
+
+func decodeSetForgetting(w *wire) Command {
+	c := decodeSetRetention(w).(SetRetention)
+	c.ForgetAfterMs = new(w.Varint())
+	return c
 }
 
 func decodeSetRetention(w *wire) Command {

@@ -35,7 +35,8 @@ const (
 	// LevelJobs adds the kinds from 140 on: priorities, runs that keep waiting, the settings of agents, and schedules. From this
 	// level on, a run that is lost before its first host says so.
 	LevelJobs Level = 11
-	// LevelChanges adds the kinds from 170 on. From this level on, the changes of runs include deletions, purges and patches.
+	// LevelChanges adds the kinds from 170 on: conditions, forgotten ids, and cancels of questions. From this level on,
+	// the changes of runs include deletions, purges and patches.
 	LevelChanges Level = 12
 	// LevelCurrent is the highest level that this build can apply.
 	LevelCurrent = LevelChanges

@@ -43,6 +43,8 @@ type SchedulePlan struct {
 	Priority  Priority        `json:"priority,omitempty"`
 	TimeoutMs int64           `json:"timeoutMs,omitempty"`
 	Metadata  json.RawMessage `json:"metadata,omitempty"`
+	// RetainMs is how long each run is kept after its end, or [RetainForever]. If it is nil, the cluster's retention applies.
+	RetainMs *int64 `json:"retainMs,omitempty"`
 }
 
 // Size returns how much the plan counts in [MaxScheduleBytes]. Apply uses it, so it must stay stable.
@@ -52,7 +54,9 @@ func (p *SchedulePlan) Size() int { return 1024 + len(p.Cron) + len(p.Input) + l
 func (p *SchedulePlan) SameTimes(q *SchedulePlan) bool { return p.Cron == q.Cron && p.Zone == q.Zone }
 
 // Equal reports whether two plans are the same, byte for byte.
-func (p *SchedulePlan) Equal(q *SchedulePlan) bool { return bytes.Equal(p.Append(nil), q.Append(nil)) }
+func (p *SchedulePlan) Equal(q *SchedulePlan) bool {
+	return bytes.Equal(appendOptionalMs(p.Append(nil), p.RetainMs), appendOptionalMs(q.Append(nil), q.RetainMs))
+}
 
 // Run returns the command that creates the run of a schedule for a time. It fails if the input cannot be part of an event.
 func (p *SchedulePlan) Run(id ScheduleID, at Time) (CreateRun, error) {
@@ -67,7 +71,7 @@ func (p *SchedulePlan) Run(id ScheduleID, at Time) (CreateRun, error) {
 	}
 	started, err := ParseEvent(append(raw, '}'))
 	return CreateRun{
-		Run: run, Thread: ThreadID(run), Grammar: GrammarStrict, Started: &started, Metadata: p.Metadata,
+		Run: run, Thread: ThreadID(run), Grammar: GrammarStrict, Started: &started, Metadata: p.Metadata, RetainMs: p.RetainMs,
 		Agent: p.Agent, Limit: p.Limit, TimeoutMs: p.TimeoutMs, Job: Job{KeepWaiting: true, Priority: p.Priority, ScheduledAt: at},
 	}, err
 }
@@ -82,6 +86,8 @@ type Schedule struct {
 	LastRunID RunID  `json:"lastRunId,omitempty"`
 	// ExpiresAt is when the key that has set the schedule expires, or 0. From then on, the schedule creates no runs.
 	ExpiresAt Time `json:"expiresAt,omitempty"`
+	// Skipped is how many times in a row got no run, because the last run was still open or the key had expired.
+	Skipped uint64 `json:"skipped,omitempty"`
 }
 
 // SchedulePage is a part of the list of schedules, in order of their ids. Its JSON is part of the API.
@@ -122,7 +128,12 @@ type FireSchedule struct {
 }
 
 // Kind returns the command's number.
-func (*PutSchedule) Kind() Kind { return KindPutSchedule }
+func (c *PutSchedule) Kind() Kind {
+	if c.Plan.RetainMs != nil {
+		return KindPutRetainedSchedule
+	}
+	return KindPutSchedule
+}
 
 // Kind returns the command's number.
 func (DeleteSchedule) Kind() Kind { return KindDeleteSchedule }

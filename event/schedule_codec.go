@@ -2,7 +2,7 @@ package event
 
 import "github.com/runlog/runlog/event/encoding"
 
-// Append appends the form that the plan has in commands and in the state.
+// Append appends the form that the plan has in commands and in the state. It leaves out RetainMs, which ends both.
 func (p *SchedulePlan) Append(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(p.Cron)
@@ -33,7 +33,16 @@ func (c *PutSchedule) encode(dst []byte) []byte {
 	if w.Flag(c.Paused != nil); c.Paused != nil {
 		w.Flag(*c.Paused)
 	}
+	if c.Plan.RetainMs != nil {
+		w.Varint(*c.Plan.RetainMs)
+	}
 	return w.B
+}
+
+func decodePutRetainedSchedule(w *wire) Command {
+	c := decodePutSchedule(w).(*PutSchedule)
+	c.Plan.RetainMs = new(w.Varint())
+	return c
 }
 
 func decodePutSchedule(w *wire) Command {

@@ -202,7 +202,7 @@ func (m *machine) doChores(t tb) {
 	t.Helper()
 	m.flushNow(t)
 	m.onFlusher(t, func() {
-		for c := m.flusher.chores; c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.MergeEnded); {
+		for c := m.flusher.chores; c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.SweepForgotten, c.MergeEnded); {
 		}
 		m.state.RenewView()
 	})

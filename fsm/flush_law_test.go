@@ -132,6 +132,24 @@ func TestHalfAFlushIsNotSeen(t *testing.T) {
 	})
 }
 
+// namesAtOnce moves the keys of the index of names to the end of a flush, and into one part. The lookup of a forgotten id
+// compares them with the index, and a node always replaces its view and its index together.
+func namesAtOnce(pairs []stored.Pair, n int) ([]stored.Pair, int) {
+	var names, others []stored.Pair
+	head := stored.ThreadHeadKey(stored.Fingerprint{})
+	for _, p := range pairs {
+		if p.Key[0] == stored.KeyName || p.Key[0] == head[0] && len(p.Key) == len(head) || p.Key[0] == stored.MetaKey[0] {
+			names = append(names, p)
+		} else {
+			others = append(others, p)
+		}
+	}
+	if n > len(others) {
+		n = len(pairs)
+	}
+	return append(others, names...), n
+}
+
 // flushSome writes the next n keys of a flush, or starts one, and clears the machine's cache.
 func (m *machine) flushSome(t tb, rest []stored.Pair, n int) []stored.Pair {
 	t.Helper()
@@ -145,6 +163,9 @@ func (m *machine) flushSome(t tb, rest []stored.Pair, n int) []stored.Pair {
 		rest = l.Pairs
 	}
 	n = min(n, len(rest))
+	if m.state.Frozen.Meta.Forgetting.Cycle > 0 {
+		rest, n = namesAtOnce(rest, n)
+	}
 	err := m.state.Store.Update(func(txn *badger.Txn) error {
 		for _, p := range rest[:n] {
 			if p.Deleted {

@@ -48,6 +48,13 @@ func newMetrics(reg prometheus.Registerer, s *state.State, index *search.Index) 
 		reg.MustRegister(m.applySeconds, m.commands, m.stalls, m.flushSeconds, m.flushBytes, m.merged, m.checkpoints, m.scrubbed, m.dropped)
 		reg.MustRegister(
 			prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+				Name: "runlog_schedules_skipping", Help: "Schedules that have skipped their last three times, because their last run is open or their key has expired.",
+			}, func() float64 {
+				s.Mu.RLock()
+				defer s.Mu.RUnlock()
+				return float64(s.Schedules.Skipping())
+			}),
+			prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 				Name: "runlog_index_pending_runs", Help: "Ended runs that the search index does not have yet. Searches and statistics read their events.",
 			}, func() float64 { return float64(search.UnindexedRuns(s, index)) }),
 			prometheus.NewGaugeFunc(prometheus.GaugeOpts{

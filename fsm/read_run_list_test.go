@@ -37,7 +37,7 @@ func TestListings(t *testing.T) {
 				m.do(t, event.ReleaseLease{Run: id, Epoch: r.Epoch})
 			case "flush":
 				m.flushNow(t)
-				m.settle(t) // it builds the index of thread ids
+				m.settle() // it builds the index of thread ids
 				m.state.RenewView()
 			case "delete":
 				m.do(t, event.DeleteRun{Run: rapid.SampledFrom(ids).Draw(t, "doomed")})

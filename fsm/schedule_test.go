@@ -252,3 +252,63 @@ func TestSchedulesOfATenantAreLimited(t *testing.T) {
 		t.Errorf("sizes %d and %d", a, b)
 	}
 }
+
+func TestSchedulePassesOnItsRetention(t *testing.T) {
+	dir := t.TempDir()
+	s, plan := newForgetter(t, dir), hourly
+	plan.RetainMs = new(int64(1000))
+	s.must(&event.PutSchedule{ID: "s", Plan: hourly}, &event.PutSchedule{ID: "s", Plan: plan})
+	s.close(t)
+	s.machine = open(t, dir)
+	s.at(1.1, 1)
+	s.finish(1)
+	s.pass(0)
+	s.wantRun("s/20270101T010000Z", event.ErrRunDeleted)
+}
+
+func TestScheduleCountsSkippedTimes(t *testing.T) {
+	dir := t.TempDir()
+	s := newScheduler(t, dir)
+	want := func(skipped uint64, skipping int) {
+		t.Helper()
+		if got := must(s.Schedule("s")).Skipped; got != skipped || s.state.Schedules.Skipping() != skipping {
+			t.Fatalf("%d times are skipped, and %d schedules are reported", got, s.state.Schedules.Skipping())
+		}
+	}
+	s.must(&event.PutSchedule{ID: "s", Plan: hourly})
+	s.at(1.1, 1)
+	s.at(2.1, 1)
+	want(0, 0) // older nodes do not count
+	s.must(event.RaiseLevel{Level: event.LevelChanges})
+	s.at(3.1, 1)
+	s.at(4.1, 1)
+	want(2, 0)
+	s.at(5.1, 1)
+	s.must(&event.PutSchedule{ID: "s", Plan: hourly, Paused: new(true)})
+	want(3, 0)
+	s.must(&event.PutSchedule{ID: "s", Plan: hourly, Paused: new(false)})
+	s.close(t)
+	s.machine = open(t, dir)
+	want(3, 1)
+	s.finish(1)
+	s.at(6.1, 1, 6)
+	want(0, 0)
+}
+
+func TestReplacedInputOfAScheduleIsErased(t *testing.T) {
+	s := newScheduler(t, "")
+	put := func(cron, input, metadata string, erases bool) {
+		t.Helper()
+		before := s.state.Deletions.Load()
+		s.must(&event.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: cron, Input: []byte(input), Metadata: []byte(metadata)}})
+		if got := s.state.Deletions.Load() > before; got != erases {
+			t.Errorf("an erasure is due: %v", got)
+		}
+	}
+	put("@daily", `{"a":1}`, ``, false)
+	put("@daily", `{"a":2}`, ``, false) // older nodes would not note it in the archive's state
+	s.must(event.RaiseLevel{Level: event.LevelChanges})
+	put("@hourly", `{"a":2}`, `{"b":1}`, false)
+	put("@hourly", `{"a":3}`, `{"b":1}`, true)
+	put("@hourly", `{"a":3}`, ``, true)
+}

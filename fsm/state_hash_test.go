@@ -211,6 +211,11 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.LeaderStart{Term: 2})
 	add(batch(t, "asker", started, `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r"}]}}`),
 		event.CancelWithQuestions{Run: "asker"})
+	add(&event.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "@daily", RetainMs: ptr(int64(5))}},
+		event.SetRetention{Retention: event.Retention{ForgetAfterMs: ptr(int64(1))}},
+		event.ForgetRun{Run: "g"},
+		event.ForgetPlaces{Thread: stored.FingerprintOf("g")},
+		event.CreateRun{Run: "g", Thread: "g", Holder: "h", LeaseMs: 1000})
 	return steps
 }
 

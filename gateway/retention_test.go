@@ -31,6 +31,23 @@ func TestRetention(t *testing.T) {
 	}
 }
 
+// TestForgetAfterMs: the time must exceed a day, and a client that does not know it leaves it as it is.
+func TestForgetAfterMs(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const path, limits = "/v1/cluster/retention", `{"maxAgeMs":null,"maxRuns":null`
+	for _, bad := range []string{`86400000`, `0`, `-1`, `"7d"`} {
+		h.problem(400, "bad_request", "PUT", path, limits+`,"forgetAfterMs":`+bad+`}`)
+	}
+	const set = `,"forgetAfterMs":86400001}`
+	for _, c := range [][2]string{{set, set}, {`}`, set}, {`,"forgetAfterMs":null}`, `}`}} {
+		h.must(200, "PUT", path, limits+c[0])
+		if r := h.must(200, "GET", path, ""); string(r.body) != limits+c[1] {
+			t.Errorf("after %s: %s", c[0], r)
+		}
+	}
+}
+
 // TestRetainMs: a run's own retention time is set when the run is created or by a patch. null removes it.
 func TestRetainMs(t *testing.T) {
 	t.Parallel()

@@ -33,6 +33,7 @@ func TestWrongSchedules(t *testing.T) {
 		}
 	}
 	h.problem(400, "bad_request", "PUT", "/v1/schedules/"+strings.Repeat("x", event.MaxScheduleIDBytes+1), `{"cron":"@daily"}`)
+	h.problem(400, "bad_request", "PUT", "/v1/schedules/s", `{"cron":"@daily","retainMs":-2}`)
 	h.problem(413, "too_large", "PUT", "/v1/schedules/s", `{"cron":"@daily","input":{"a":"`+strings.Repeat("x", event.MaxScheduleInputBytes)+`"}}`)
 	h.problem(404, "schedule_not_found", "GET", "/v1/schedules/s", "")
 }
@@ -64,6 +65,11 @@ func TestAccessToSchedules(t *testing.T) {
 	}
 	for _, id := range []string{"acme:1", "acme:2", "globex:1", "zeta:1"} {
 		h.must(201, "PUT", "/v1/schedules/"+id, daily, operator...)
+	}
+	const retained = `{"cron":"@daily","retainMs":1000}`
+	h.problem(403, "forbidden", "PUT", "/v1/schedules/acme:1", retained, as(writer.Text())...)
+	if r := h.must(200, "PUT", "/v1/schedules/acme:1", retained, operator...); !strings.Contains(string(r.body), `"retainMs":1000`) {
+		t.Errorf("with delete: %s", r)
 	}
 	h.must(201, "PUT", "/v1/schedules/acme:3", daily, as(writer.Text())...)
 	for _, method := range []string{"PUT", "GET", "DELETE"} {

@@ -151,7 +151,7 @@ func (h *Host) start(n client.NewRun, what task) (joined bool, err error) {
 		h.claims.drop(one, err)
 		return false, err
 	}
-	if handle.Epoch() > 1 { // an earlier host had the run
+	if handle.Epoch().Leases() > 1 { // an earlier host had the run
 		h.spawn(func() { h.resume(one, handle) })
 		return true, nil
 	}

@@ -58,6 +58,7 @@ const row = (s, allPaused) => html`<tr data-schedule-id=${s.scheduleId}>
     <span class="links">${agentLink(s)} ${s.lastRunId ? html`<a class="thread" href="/ui/runs/${encodeURIComponent(s.lastRunId)}">last run</a>` : nothing}</span></td>
   <td><code>${s.cron}</code><span class="below">${s.zone ?? "UTC"}</span></td>
   <td>${s.paused || allPaused ? html`<span class="pill" data-wait="pause">paused</span>` : times(s)}
+    ${s.skipped ? html`<div class="warn">Has skipped its last ${s.skipped === 1 ? "time" : `${s.skipped} times`}</div>` : nothing}
     ${s.expiresAt ? html`<div class="warn">${s.expiresAt > Date.now() ? "Ends" : "Has ended"} with its key on ${dateAndTime(s.expiresAt)}</div>` : nothing}</td></tr>`;
 
 /** The times are in the reader's zone, which they name because the schedule can have another one. @param {Schedule} s */

@@ -63,6 +63,8 @@ export interface Schedule {
   paused: boolean;
   next: number[];
   lastRunId?: string;
+  /** How many times in a row got no run. */
+  skipped?: number;
   /** When the key that has set it expires. */
   expiresAt?: number;
 }

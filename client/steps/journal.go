@@ -55,7 +55,7 @@ func (j *journal) note(r record) {
 }
 
 // takeovers returns the number of takeovers in a row without a finished step.
-func (j *journal) takeovers(epoch event.Epoch) int { return int(epoch) - int(j.excused) }
+func (j *journal) takeovers(epoch event.Epoch) int { return epoch.Leases() - j.excused.Leases() }
 
 // noteCalls notes the calls that this host has stored.
 func (j *journal) noteCalls(events []event.Event) {

@@ -14,9 +14,10 @@ import (
 // clusterRetentionCmd prints or changes how long ended runs are kept.
 type clusterRetentionCmd struct {
 	cli.Connection
-	MaxAge  string `help:"Delete runs this long after their end: 720h, 30d. none: no limit." type:"word" placeholder:"DURATION"`
-	MaxRuns string `help:"Keep only this number of ended runs, the latest ones. none: no limit." type:"word" placeholder:"NUMBER"`
-	Output  string `short:"o" enum:"text,json" default:"text" help:"text or json."`
+	MaxAge      string `help:"Delete runs this long after their end: 720h, 30d. none: no limit." type:"word" placeholder:"DURATION"`
+	MaxRuns     string `help:"Keep only this number of ended runs, the latest ones. none: no limit." type:"word" placeholder:"NUMBER"`
+	ForgetAfter string `help:"Forget the ids of deleted and purged runs after this time, which must be above 24h. Upgrade the packages of all hosts first. never: keep the ids." type:"word" placeholder:"DURATION"`
+	Output      string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
 // Run changes the retention if a flag is set, and prints the current one.
@@ -32,7 +33,7 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if c.MaxAge != "" || c.MaxRuns != "" {
+	if c.MaxAge != "" || c.MaxRuns != "" || c.ForgetAfter != "" {
 		if r, err = c.change(r); err != nil {
 			return err
 		}
@@ -52,6 +53,9 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		runs = strconv.FormatInt(*r.MaxRuns, 10)
 	}
 	fmt.Fprintf(t.Out, "ended runs: max age %s, max runs %s\n", age, runs)
+	if r.ForgetAfterMs != nil {
+		fmt.Fprintf(t.Out, "ids of deleted runs: forgotten after %s\n", days(*r.ForgetAfterMs))
+	}
 	if r.Suspended {
 		fmt.Fprintln(t.Out, "suspended because the cluster was restored or recovered; set the retention again to continue")
 	}
@@ -63,6 +67,14 @@ func (c *clusterRetentionCmd) change(r event.Retention) (_ event.Retention, err 
 	if c.MaxAge != "" {
 		if r.MaxAgeMs, err = parseTerm(c.MaxAge, "none"); err != nil {
 			return r, cli.UsageError("--max-age " + err.Error() + ", or none")
+		}
+	}
+	if c.ForgetAfter != "" {
+		if r.ForgetAfterMs, err = parseTerm(c.ForgetAfter, "never"); err != nil {
+			return r, cli.UsageError("--forget-after " + err.Error() + ", or never")
+		}
+		if ms := r.ForgetAfterMs; ms != nil && *ms <= (24*time.Hour).Milliseconds() {
+			return r, cli.UsageError("--forget-after must be above 24h, because tickets and changes name a run for so long")
 		}
 	}
 	if c.MaxRuns != "" {

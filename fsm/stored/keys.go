@@ -52,6 +52,7 @@ const (
 	KeyDoomed       = 'd' // d <sid>              → thread hash: a deleted run whose keys are still to be removed
 	KeyDoomedStream = 'Y' // Y <sid>            → its name: a deleted stream whose keys are still to be removed
 	KeyDoomedFolds  = 'Z' // Z <sid>             → thread hash: a deleted run that forks read; its thread's checkpoints must be removed
+	KeyForgotten    = 'D' // D <sid>              → nothing: a forgotten run whose deleted head is still to be removed
 	keyFlush        = 'J' // J <number 1>           → the number of a flush, of the latest 256
 	KeyUnmerged     = 'g' // g <sid>              → nothing: an ended run whose segments are still to be merged
 	KeyEnded        = 'E' // E <part> <time 8> <sid> → run id: ended runs in the order in which retention looks at them; E alone: how far the index was built

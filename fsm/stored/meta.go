@@ -18,7 +18,7 @@ type Meta struct {
 	StateHash   uint64
 	LeaderTerm  uint64 // of the last LeaderStart
 	ClusterID   string
-	Names       uint64 // how many run ids exist or existed
+	Names       uint64 // how many run ids are in use, also by deleted runs
 	NameSum     Fingerprint
 	Runs        uint64      // how many heads exist
 	LockEpoch   event.Epoch // the last one given to any lock
@@ -26,18 +26,21 @@ type Meta struct {
 	// uptime counts the milliseconds during which a leader was at work. Unlike now it never follows a
 	// wall clock, so a leader whose clock is wrong does not end what lives by elapsed time.
 	Uptime    int64
-	Threads   uint64 // how many threads have or had a run
+	Threads   uint64 // how many threads have a head
 	ThreadSum Fingerprint
 	Changes   ChangeLog
 	Retention retention
 	AheadMs   int64 // see [event.Clock]
+
+	Forgetting forgetting
 }
 
 const (
 	MetaVersion = 3
 
-	metaVersionRetention = 4 // written once there is any retention: only clusters of event.LevelRetention have it
-	metaVersionAhead     = 5 // written while the log's time is ahead: only clusters of event.LevelEndings have it
+	metaVersionRetention  = 4 // written once there is any retention: only clusters of event.LevelRetention have it
+	metaVersionAhead      = 5 // written while the log's time is ahead: only clusters of event.LevelEndings have it
+	metaVersionForgetting = 6 // written once the cluster was told to forget: only clusters of event.LevelChanges have it
 )
 
 // MetaKey is the key of [Meta].
@@ -52,6 +55,9 @@ func (m *Meta) Encode() []byte {
 	}
 	if m.AheadMs != 0 {
 		version = metaVersionAhead
+	}
+	if m.Forgetting != (forgetting{}) || m.Retention.ForgetAfterMs != nil {
+		version = metaVersionForgetting
 	}
 	e.Byte(version)
 	e.Uvarint(m.Index)
@@ -76,6 +82,12 @@ func (m *Meta) Encode() []byte {
 	if version >= metaVersionAhead {
 		e.Varint(m.AheadMs)
 	}
+	if version >= metaVersionForgetting {
+		e.optIv(m.Retention.ForgetAfterMs)
+		e.Varint(int64(m.Forgetting.Since))
+		e.Uvarint(m.Forgetting.Cycle)
+		e.Varint(int64(m.Forgetting.CycleBegan))
+	}
 	return e.B
 }
 
@@ -86,8 +98,8 @@ func decodeMeta(sealed []byte) (Meta, error) {
 	}
 	d := Decoder{encoding.Read(b)}
 	v := d.Byte()
-	if v < MetaVersion || v > metaVersionAhead {
-		return Meta{}, unknownVersion("the state", v, metaVersionAhead)
+	if v < MetaVersion || v > metaVersionForgetting {
+		return Meta{}, unknownVersion("the state", v, metaVersionForgetting)
 	}
 	m := Meta{Index: d.Uvarint(), Term: d.Uvarint(), Now: event.Time(d.Varint()), StateHash: d.Uint64(), LeaderTerm: d.Uvarint(), ClusterID: d.Text(), Names: d.Uvarint()}
 	copy(m.NameSum[:], d.Take(16))
@@ -104,6 +116,10 @@ func decodeMeta(sealed []byte) (Meta, error) {
 	}
 	if v >= metaVersionAhead {
 		m.AheadMs = d.Varint()
+	}
+	if v >= metaVersionForgetting {
+		m.Retention.ForgetAfterMs = d.optIv()
+		m.Forgetting = forgetting{Since: event.Time(d.Varint()), Cycle: d.Uvarint(), CycleBegan: event.Time(d.Varint())}
 	}
 	return m, d.done("meta")
 }
@@ -129,9 +145,11 @@ type retention struct {
 }
 
 // Used reports whether there is anything to store.
-func (r *retention) Used() bool { return r.MaxAgeMs != nil || r.MaxRuns != nil || r.Own > 0 }
+func (r *retention) Used() bool {
+	return r.MaxAgeMs != nil || r.MaxRuns != nil || r.ForgetAfterMs != nil || r.Own > 0
+}
 
-// Encode appends the stored form.
+// Encode appends the stored form. ForgetAfterMs has its own place in [Meta].
 func (r *retention) Encode(e *Encoder) {
 	e.optIv(r.MaxAgeMs)
 	e.optIv(r.MaxRuns)

@@ -37,11 +37,13 @@ func SortedKeys[V any](m map[Fingerprint]V) []Fingerprint {
 	return keys
 }
 
-// NameEntry is what a run's or a plain stream's name stands for.
+// NameEntry is what a run's or a plain stream's name stands for. It is zero if the name is not in use.
 type NameEntry struct {
 	SID     StreamID
 	Deleted bool
 	Purged  bool // deleted by retention
+	// DeletedAt is 0 unless the run was deleted while the cluster was forgetting ids.
+	DeletedAt event.Time
 }
 
 // Gone returns the refusal for requests to a deleted run. It says whether retention deleted the run.
@@ -56,6 +58,9 @@ func encodeName(n NameEntry) []byte {
 	default:
 		e.Flag(n.Deleted)
 	}
+	if n.DeletedAt != 0 {
+		e.Varint(int64(n.DeletedAt))
+	}
 	return e.B
 }
 
@@ -65,6 +70,9 @@ func DecodeName(value []byte) (n NameEntry, err error) {
 	copy(n.SID[:], d.Take(16))
 	flag := d.Byte()
 	n.Deleted, n.Purged = flag != 0, flag == namePurged
+	if len(value) > len(n.SID)+1 {
+		n.DeletedAt = event.Time(d.Varint())
+	}
 	return n, d.done("name")
 }
 

@@ -36,6 +36,9 @@ type Overlay struct {
 
 	nameChanges map[string]int // by key: +1 if the [NameIndex] gets it after the flush, and -1 if it loses it
 
+	removed       map[string]struct{} // see remove
+	ForgottenRuns []StreamID
+
 	Pairs map[string][]byte // keys and values that are written as they are
 
 	Archive *Archive        // nil: unchanged
@@ -89,6 +92,7 @@ func NewOverlay() *Overlay {
 		relabelled: make(map[StreamID]labelled),
 		locks:      make(map[event.LockName]*Lock),
 
+		removed:       make(map[string]struct{}),
 		nameChanges:   make(map[string]int),
 		threadOverlay: newThreadOverlay(),
 
@@ -114,6 +118,9 @@ func (o *Overlay) Dirty(flushed uint64) bool { return o.Meta.Index > flushed }
 func (o *Overlay) SetName(id event.RunID, n NameEntry) {
 	if _, ok := o.Names[id]; !ok {
 		o.Grow(len(id) + 24)
+	}
+	if n.Deleted {
+		n.DeletedAt = o.Meta.tombstoneTime()
 	}
 	o.Names[id] = n
 }
@@ -217,6 +224,7 @@ func (o *Overlay) SetPair(key, value []byte) {
 	}
 	o.Bytes += len(value)
 	o.Pairs[string(key)] = value
+	delete(o.removed, string(key))
 }
 
 // Sweep has the keys of a deleted run removed, which forks kept until now.

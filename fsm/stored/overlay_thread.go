@@ -5,6 +5,7 @@ import "github.com/runlog/runlog/event"
 // threadOverlay is what changed of threads since the previous cut.
 type threadOverlay struct {
 	Threads    map[event.ThreadID]*ThreadChange
+	Heads      map[Fingerprint]*ThreadHead // those of Threads, and those that have only lost places; zero: forgotten
 	Places     map[Place]Placed
 	Interrupts map[Fingerprint]map[Fingerprint]*Interrupt // by thread and id; nil: forgotten
 }
@@ -12,6 +13,7 @@ type threadOverlay struct {
 func newThreadOverlay() threadOverlay {
 	return threadOverlay{
 		Threads:    make(map[event.ThreadID]*ThreadChange),
+		Heads:      make(map[Fingerprint]*ThreadHead),
 		Places:     make(map[Place]Placed),
 		Interrupts: make(map[Fingerprint]map[Fingerprint]*Interrupt),
 	}
@@ -20,7 +22,12 @@ func newThreadOverlay() threadOverlay {
 // SetPlace notes which run has its place in the thread.
 func (o *Overlay) SetPlace(r *Run, p Placed) {
 	o.Grow(48)
-	o.Places[Place{FingerprintOf(r.Thread), r.Ordinal}] = p
+	if p.Gone() {
+		p.DeletedAt = o.Meta.tombstoneTime()
+	}
+	at := Place{FingerprintOf(r.Thread), r.Ordinal}
+	o.Places[at] = p
+	delete(o.removed, string(placeKey(at)))
 }
 
 // SetInterrupt notes how an interrupt stands; nil: it is forgotten.
@@ -34,12 +41,19 @@ func (o *Overlay) SetInterrupt(k InterruptKey, i *Interrupt) {
 		o.Grow(1024)
 	}
 	of[k.ID] = i
+	delete(o.removed, string(k.bytes()))
 }
 
 func (w *Writer) threads(o *Overlay) {
+	for fp, t := range o.Heads {
+		if t.Next == 0 {
+			w.del(ThreadHeadKey(fp))
+		} else {
+			w.Put(ThreadHeadKey(fp), t.encode())
+		}
+	}
 	for id, t := range o.Threads {
 		fp := FingerprintOf(id)
-		w.Put(ThreadHeadKey(fp), t.encode())
 		if t.Was != 0 && (t.Was != t.Activity || t.Live == 0) {
 			w.del(ActivityKey(t.Was, fp))
 		}

@@ -116,8 +116,11 @@ func (o *Overlay) AddPack(p *Pack, runs []StreamID) {
 
 // ForgetPack removes a pack. Its keys are overwritten, not deleted: nothing may rely on Badger's deletes.
 func (o *Overlay) ForgetPack(id event.PackID) {
-	o.SetPair(PackKey(id), nil)
-	o.SetPair(packKey([]byte{keyPackRuns}, id), nil)
+	for _, key := range [][]byte{PackKey(id), packKey([]byte{keyPackRuns}, id)} {
+		if o.SetPair(key, nil); o.Meta.Retention.ForgetAfterMs != nil {
+			o.remove(key)
+		}
+	}
 }
 
 // CopiesKey is the key that says that this node can still have copies of a pack's runs.

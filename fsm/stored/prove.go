@@ -193,7 +193,7 @@ func (p *prover) thread(hash Fingerprint, value []byte) error {
 	if err != nil {
 		return err
 	}
-	for n := range t.Next {
+	for n := t.First; n < t.Next; n++ {
 		if _, err := GetPlace(p.txn, Place{hash, n}); err != nil {
 			return err
 		}

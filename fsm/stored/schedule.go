@@ -29,9 +29,14 @@ type ScheduleProgress struct {
 	LastRun event.RunID
 	// Version is the index of the last log entry that has changed the schedule.
 	Version uint64
+	// Skipped is how many times in a row got no run.
+	Skipped uint64
 }
 
-const scheduleVersion = 1
+const (
+	scheduleVersion       = 1
+	scheduleVersionLonger = 2 // settings end with RetainMs, and progress with Skipped: only clusters of event.LevelChanges have it
+)
 
 // The last byte of a schedule's keys. No id has these bytes, so the keys are in the order of the ids.
 const (
@@ -52,6 +57,10 @@ func (s *Schedule) EncodeSettings() []byte {
 	e.Text(string(s.Owner.Key))
 	e.Flag(s.Owner.Revocable)
 	e.Flag(s.Paused)
+	if s.RetainMs != nil {
+		e.B[0] = scheduleVersionLonger
+		e.Varint(*s.RetainMs)
+	}
 	return e.B
 }
 
@@ -63,6 +72,10 @@ func (p *ScheduleProgress) EncodeProgress() []byte {
 	e.Varint(int64(p.Since))
 	e.Text(string(p.LastRun))
 	e.Uvarint(p.Version)
+	if p.Skipped > 0 {
+		e.B[0] = scheduleVersionLonger
+		e.Uvarint(p.Skipped)
+	}
 	return e.B
 }
 
@@ -75,15 +88,22 @@ func (res *Resident) loadSchedules(txn *badger.Txn) error {
 			return nil
 		}
 		d := Decoder{encoding.Read(value)}
-		if v := d.Byte(); v != scheduleVersion {
-			return unknownVersion("a schedule", v, scheduleVersion)
+		v := d.Byte()
+		if v != scheduleVersion && v != scheduleVersionLonger {
+			return unknownVersion("a schedule", v, scheduleVersionLonger)
 		}
 		switch id, part := event.ScheduleID(key[1:len(key)-1]), key[len(key)-1]; {
 		case part == scheduleSettings && s == nil:
 			s = &Schedule{ID: id, SchedulePlan: event.ReadSchedulePlan(&d.Reader)}
 			s.Owner, s.Paused = event.ScheduleOwner{Key: event.KeyID(d.Text()), Revocable: d.Flag()}, d.Flag()
+			if v == scheduleVersionLonger {
+				s.RetainMs = new(d.Varint())
+			}
 		case part == scheduleProgress && s != nil && s.ID == id:
 			s.Next, s.Since, s.LastRun, s.Version = event.Time(d.Varint()), event.Time(d.Varint()), event.RunID(d.Text()), d.Uvarint()
+			if v == scheduleVersionLonger {
+				s.Skipped = d.Uvarint()
+			}
 			res.Schedules.Set(s)
 			s = nil
 		default:

@@ -15,6 +15,8 @@ type Schedules struct {
 	byID   []*listedSchedule // sorted
 	byTime scheduleHeap
 	sizes  map[string]int // by tenant
+
+	skipping int
 }
 
 type listedSchedule struct {
@@ -50,7 +52,13 @@ func (all *Schedules) From(id event.ScheduleID) iter.Seq[*Schedule] {
 // Size returns the sum of [event.SchedulePlan.Size] in a tenant.
 func (all *Schedules) Size(tenant string) int { return all.sizes[tenant] }
 
+// Skipping returns how many schedules have skipped their last three times. Paused ones do not count.
+func (all *Schedules) Skipping() int { return all.skipping }
+
 func (all *Schedules) count(s *Schedule, sign int) {
+	if s.Skipped >= 3 && !s.Paused {
+		all.skipping += sign
+	}
 	if all.sizes == nil {
 		all.sizes = make(map[string]int)
 	}

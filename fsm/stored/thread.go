@@ -23,20 +23,30 @@ type ThreadHead struct {
 	InterruptXor Fingerprint
 
 	Metadata string // a JSON object, or empty
+
+	First event.Ordinal // the places before it are forgotten
+	Cycle uint64        // in which the thread began
 }
 
 const (
-	threadVersion         = 1
-	threadVersionMetadata = 2 // only clusters of event.LevelRetries have it
+	threadVersion           = 1
+	threadVersionMetadata   = 2 // only clusters of event.LevelRetries have it
+	threadVersionForgetting = 3 // only clusters of event.LevelChanges have it
 )
 
 func (t *ThreadHead) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(t.ID))}}
-	if t.Metadata == "" {
-		e.Byte(threadVersion)
-	} else {
+	switch {
+	case t.First > 0 || t.Cycle > 0:
+		e.Byte(threadVersionForgetting)
+		e.Text(t.Metadata)
+		e.Uvarint(uint64(t.First))
+		e.Uvarint(t.Cycle)
+	case t.Metadata != "":
 		e.Byte(threadVersionMetadata)
 		e.Text(t.Metadata)
+	default:
+		e.Byte(threadVersion)
 	}
 	e.Text(string(t.ID))
 	e.Uvarint(uint64(t.Next))
@@ -49,15 +59,18 @@ func (t *ThreadHead) encode() []byte {
 
 func decodeThread(b []byte) (ThreadHead, error) {
 	d := Decoder{encoding.Read(b)}
-	var metadata string
+	var t ThreadHead
 	switch v := d.Byte(); v {
 	case threadVersion:
 	case threadVersionMetadata:
-		metadata = d.Text()
+		t.Metadata = d.Text()
+	case threadVersionForgetting:
+		t.Metadata, t.First, t.Cycle = d.Text(), event.Ordinal(d.Uvarint()), d.Uvarint()
 	default:
-		return ThreadHead{}, unknownVersion("a thread", v, threadVersionMetadata)
+		return ThreadHead{}, unknownVersion("a thread", v, threadVersionForgetting)
 	}
-	t := ThreadHead{Metadata: metadata, ID: event.ThreadID(d.Text()), Next: event.Ordinal(d.Uvarint()), Live: d.Uvarint(), Activity: event.Time(d.Varint()), Interrupts: d.Uvarint()}
+	t.ID, t.Next, t.Live = event.ThreadID(d.Text()), event.Ordinal(d.Uvarint()), d.Uvarint()
+	t.Activity, t.Interrupts = event.Time(d.Varint()), d.Uvarint()
 	copy(t.InterruptXor[:], d.Take(16))
 	return t, d.done("thread")
 }
@@ -84,17 +97,27 @@ type Placed struct {
 	// read all of them gets an error.
 	Purged bool
 	Tail   event.Offset
+	// DeletedAt is that of the run's [NameEntry].
+	DeletedAt event.Time
 }
+
+const timedPlaceBytes = 17
 
 // Gone reports whether the run of that place was deleted.
 func (p *Placed) Gone() bool { return p.SID == StreamID{} }
 
 // encode returns 16 bytes for a run, none for one deleted by request, and for a purged one its tail,
-// which takes 1 to 9.
+// which takes 1 to 9. With a time, it returns timedPlaceBytes.
 func (p *Placed) encode() []byte {
 	switch {
 	case !p.Gone():
 		return slices.Clone(p.SID[:])
+	case p.DeletedAt != 0:
+		var e Encoder
+		e.Flag(p.Purged)
+		e.Uint64(uint64(p.Tail))
+		e.Uint64(uint64(p.DeletedAt))
+		return e.B
 	case p.Purged:
 		return binary.AppendUvarint(nil, uint64(p.Tail))
 	}
@@ -102,15 +125,16 @@ func (p *Placed) encode() []byte {
 }
 
 func decodePlaced(value []byte) (p Placed, err error) {
+	d := Decoder{encoding.Read(value)}
 	switch len(value) {
 	case 0:
-		return p, nil
 	case len(p.SID):
-		copy(p.SID[:], value)
-		return p, nil
+		copy(p.SID[:], d.Take(16))
+	case timedPlaceBytes:
+		p = Placed{Purged: d.Flag(), Tail: event.Offset(d.Uint64()), DeletedAt: event.Time(d.Uint64())}
+	default:
+		p = Placed{Purged: true, Tail: event.Offset(d.Uvarint())}
 	}
-	d := Decoder{encoding.Read(value)}
-	p = Placed{Purged: true, Tail: event.Offset(d.Uvarint())}
 	return p, d.done("place in a thread")
 }
 

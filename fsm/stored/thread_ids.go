@@ -13,7 +13,7 @@ import (
 )
 
 // The index of thread ids finds the threads whose ids begin with a prefix. All other keys of a thread begin with its hash
-// or its last activity. A run without a thread gets one with its own id, and [KeyName] has the ids of all runs for ever.
+// or its last activity. A run without a thread gets one with its own id, and [KeyName] keeps that id while the thread has runs.
 // So only the other threads need a key in the index.
 //
 // Each node builds its own index, and exports do not contain it. The index can contain threads that no longer exist, so
@@ -58,11 +58,10 @@ func (s *Store) readThreadIDsMark(txn *badger.Txn) (p threadIDsProgress, err err
 
 // threadID enters a new thread into the index, or removes a thread without runs.
 func (w *Writer) threadID(o *Overlay, id event.ThreadID, t *ThreadChange) {
-	if _, run := o.Names[event.RunID(id)]; run {
-		return
-	}
+	n, named := o.Names[event.RunID(id)]
+	forgotten := named && n == NameEntry{}
 	switch key := threadIDKey(id); {
-	case t.Was == 0 && t.Live > 0:
+	case t.Live > 0 && (t.Was == 0 && !named || forgotten):
 		w.Put(key, nil)
 	case t.Was != 0 && t.Live == 0:
 		w.del(key)

@@ -14,15 +14,19 @@ type ThreadSum struct {
 	Summary projection.ThreadSummary
 	Runs    uint64
 	Last    StreamID
-	Deleted uint64 // how many runs of the thread had been deleted
+	Deleted uint64 // the thread's [ThreadHead.Losses] at that time
 }
 
 // Deleted returns how many runs of the thread were deleted.
 func (t *ThreadHead) Deleted() uint64 { return uint64(t.Next) - t.Live }
 
+// Losses returns a number that changes when a run of the thread is deleted. A new thread with the id of a forgotten one has
+// other numbers. So while it is the same, the thread's ended runs are the same, too.
+func (t *ThreadHead) Losses() uint64 { return t.Cycle<<40 + t.Deleted() }
+
 // Fits reports whether the thread still has the runs of the sum.
 func (s *ThreadSum) Fits(head *ThreadHead) bool {
-	return s.Deleted == head.Deleted() && s.Runs <= head.Live
+	return s.Deleted == head.Losses() && s.Runs <= head.Live
 }
 
 func threadSumKey(id event.ThreadID) []byte {

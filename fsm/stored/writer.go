@@ -95,13 +95,18 @@ func (w *Writer) Overlay(o *Overlay) {
 	w.threads(o)
 	w.archive(o)
 	w.doomed(o) // last: a run may have been made and deleted within the overlay
+	w.forgotten(o)
 	w.Put(MetaKey, o.Meta.Encode())
 }
 
 // runs writes what changed of runs, and of their logs and those of plain streams.
 func (w *Writer) runs(o *Overlay) {
 	for id, n := range o.Names {
-		w.Put(NameKey(id), encodeName(n))
+		if n == (NameEntry{}) {
+			w.del(NameKey(id))
+		} else {
+			w.Put(NameKey(id), encodeName(n))
+		}
 	}
 	for s, r := range o.Runs {
 		if r != nil {

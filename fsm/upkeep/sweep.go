@@ -103,6 +103,23 @@ func (c *Chores) SweepDoomed() (bool, error) {
 	}, markOf(stored.KeyDoomed))
 }
 
+// SweepForgotten removes the last keys of forgotten runs. The other keys of deleted runs go first, because only the head says
+// that they are left over.
+func (c *Chores) SweepForgotten() (bool, error) {
+	if did, err := c.SweepDoomed(); did || err != nil {
+		return did, err
+	}
+	return c.sweep(&c.forgotten, func(d *debris, _ stored.StreamID) error {
+		d.bytes += forgottenBytes
+		return nil
+	}, func(_ *badgerdb.DB, s stored.StreamID) ([][]byte, error) {
+		return [][]byte{stored.LogKey(stored.KeyHead, s), stored.LogKey(stored.KeySource, s), stored.LogKey(stored.KeyForgotten, s)}, nil
+	})
+}
+
+// forgottenBytes is about what the tombstones of a run take in Badger.
+const forgottenBytes = 160
+
 // markOf returns a log's mark, which is the last of its keys to be removed.
 func markOf(kind byte) func(*badgerdb.DB, stored.StreamID) ([][]byte, error) {
 	return func(_ *badgerdb.DB, s stored.StreamID) ([][]byte, error) {

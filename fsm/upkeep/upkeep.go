@@ -44,14 +44,14 @@ type Chores struct {
 	idleAt   uint64    // flushed index at which a search found nothing to do
 	until    time.Time // when a sweep stops starting new logs; zero: no limit
 
-	doomed, folds, streams, unmerged backlog
+	doomed, folds, streams, unmerged, forgotten backlog
 
 	reclaimer reclaimer
 }
 
 // New returns the chores of a store that was opened.
 func New(h Host) *Chores {
-	return &Chores{Host: h, idleAt: ^uint64(0), doomed: newBacklog(stored.KeyDoomed), folds: newBacklog(stored.KeyDoomedFolds),
+	return &Chores{Host: h, idleAt: ^uint64(0), doomed: newBacklog(stored.KeyDoomed), folds: newBacklog(stored.KeyDoomedFolds), forgotten: newBacklog(stored.KeyForgotten),
 		streams: newBacklog(stored.KeyDoomedStream), unmerged: newBacklog(stored.KeyUnmerged), reclaimer: reclaimer{store: h.Store.DB, log: h.Log, collected: time.Now()}}
 }
 
@@ -75,6 +75,7 @@ func (c *Chores) NoteFlushed(o *stored.Overlay) {
 	gone := len(o.Doomed) > 0 || len(o.Swept) > 0
 	c.doomed.added = c.doomed.added || gone
 	c.folds.added = c.folds.added || gone
+	c.forgotten.added = c.forgotten.added || len(o.ForgottenRuns) > 0
 	c.streams.added = c.streams.added || len(o.DoomedStreams) > 0
 	for _, change := range o.Changed {
 		c.unmerged.added = c.unmerged.added || change&stored.ChangeEnded != 0
@@ -97,7 +98,7 @@ func (c *Chores) Work() (worked bool) {
 		c.until = time.Now().Add(share)
 		more := true
 		for more && time.Now().Before(c.until) {
-			more = c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.SweepChanges, c.IndexEnded, c.IndexThreads, c.IndexLabels)
+			more = c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.SweepForgotten, c.SweepChanges, c.IndexEnded, c.IndexThreads, c.IndexLabels)
 		}
 		// Segments of ended runs are merged only while nothing else waits, one step for each tick.
 		if !more && !c.loaded && !c.Step(c.MergeEnded) {

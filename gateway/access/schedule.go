@@ -11,6 +11,11 @@ func putsSchedule(c *Caller, cmd *event.PutSchedule) error {
 	if err := c.ID(event.MayWrite, string(cmd.ID)); err != nil {
 		return err
 	}
+	if cmd.Plan.RetainMs != nil {
+		if err := c.ID(event.MayDelete, string(cmd.ID)); err != nil {
+			return err
+		}
+	}
 	cmd.Owner = event.ScheduleOwner{Key: c.Key, Revocable: !c.root}
 	threads, p := event.ThreadID(cmd.ID+"/"), &cmd.Plan
 	choices := fixedRuns(c, event.MayWrite, threads)

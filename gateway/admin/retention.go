@@ -14,6 +14,9 @@ import (
 // minMaxAgeMs is the shortest retention time. A smaller number is probably in another unit.
 const minMaxAgeMs = 60_000
 
+// minForgetAfterMs is more than the 24 hours for which a ticket or a change can name a deleted run.
+const minForgetAfterMs = 24*60*60*1000 + 1
+
 // getRetention is GET /v1/cluster/retention. It returns the newest setting that was acknowledged before the
 // request.
 func (api *API) getRetention(c *gin.Context) error {
@@ -23,8 +26,8 @@ func (api *API) getRetention(c *gin.Context) error {
 	return response.Value(c, http.StatusOK, api.Cluster.Retention())
 }
 
-// setRetention is PUT /v1/cluster/retention. Both members are required, because a missing or misspelled one
-// would remove a limit.
+// setRetention is PUT /v1/cluster/retention. Both limits are required, because a missing or misspelled one
+// would be removed. Earlier clients do not know forgetAfterMs, so it stays if it is missing.
 func (api *API) setRetention(c *gin.Context) error {
 	o, err := request.ReadObject(c)
 	if err != nil {
@@ -36,8 +39,15 @@ func (api *API) setRetention(c *gin.Context) error {
 		}
 	}
 	r := event.Retention{MaxAgeMs: o.Number("maxAgeMs", minMaxAgeMs, event.MaxRetainMs), MaxRuns: o.Number("maxRuns", 1, int64(request.MaxNumber))}
+	r.ForgetAfterMs = o.Number("forgetAfterMs", minForgetAfterMs, event.MaxRetainMs)
 	if o.Err != nil {
 		return o.Err
+	}
+	if !o.Sent("forgetAfterMs") {
+		if err := api.State.Freshen(c.Request.Context()); err != nil {
+			return err
+		}
+		r.ForgetAfterMs = api.Cluster.Retention().ForgetAfterMs
 	}
 	access.Audited(c, "")
 	if _, err := api.Log.Write(c, event.SetRetention{Retention: r}); err != nil {

@@ -13,11 +13,11 @@ import (
 	"github.com/runlog/runlog/internal/timetable"
 )
 
-// members are all that a request can have. With an ignored "timezone", the runs would come at the wrong hour. The last four
+// members are all that a request can have. With an ignored "timezone", the runs would come at the wrong hour. The last five
 // are ignored, so that a client can send a schedule back as it has read it.
 var members = []string{
-	"cron", "zone", "input", "paused", "agent", "limit", "priority", "timeoutMs", "metadata",
-	"scheduleId", "next", "lastRunId", "expiresAt",
+	"cron", "zone", "input", "paused", "agent", "limit", "priority", "timeoutMs", "metadata", "retainMs",
+	"scheduleId", "next", "lastRunId", "expiresAt", "skipped",
 }
 
 // maxTextBytes limits an expression and a zone. Lists of all minutes, hours and days fit.
@@ -29,7 +29,7 @@ func parseSchedule(id event.ScheduleID, o *request.Object) (*event.PutSchedule, 
 		Cron: o.Text("cron", maxTextBytes), Zone: "UTC",
 		Input: o.Raw("input", gjson.Result.IsObject, "an object"), Metadata: o.Raw("metadata", gjson.Result.IsObject, "an object"),
 		Agent: event.AgentName(o.ID("agent")), Limit: runs.LimitOf(o), TimeoutMs: runs.TimeoutOf(o),
-		Priority: runs.JobOf(o).Priority,
+		Priority: runs.JobOf(o).Priority, RetainMs: o.Term("retainMs"),
 	}}
 	if _, sent := o.Get("zone"); sent {
 		cmd.Plan.Zone = o.Text("zone", maxTextBytes)

@@ -48,7 +48,7 @@ func (api *API) createDeferred(ctx context.Context, caller *event.Run, c *callin
 			return 0, nil
 		}
 	}
-	if err != nil && !errors.Is(err, event.ErrRunDeleted) {
+	if err != nil && !errors.Is(err, event.ErrRunDeleted) && !errors.Is(err, event.ErrRunNotFound) {
 		return 0, err
 	}
 	c.place(event.CallOf(string(first) + "\x00" + c.key).Thread(caller.ThreadID))

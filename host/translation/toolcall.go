@@ -54,7 +54,7 @@ func (s *Scribe) begin(u update, raw json.RawMessage) []event.Event {
 // newCallID returns the id of a new call in the log. It is different in each epoch of the run, because a new session
 // of the agent counts from the start again.
 func (s *Scribe) newCallID(id string) string {
-	if s.epoch <= 1 || id == "" {
+	if s.epoch.Leases() <= 1 || id == "" {
 		return id
 	}
 	return fmt.Sprintf("%s~%d", id, s.epoch)

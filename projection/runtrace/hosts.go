@@ -71,7 +71,7 @@ func (b *Builder) hostEvents() (events []Event) {
 			name = "runlog.resume"
 		}
 		switch before = t; {
-		case t.epoch == 1:
+		case t.epoch.Leases() == 1:
 		case len(events) == maxEvents:
 			b.omitted++
 		default:

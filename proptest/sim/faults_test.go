@@ -106,6 +106,18 @@ func (s *simulation) limitRuns() {
 	if err := s.client.SetRetention(s.ctx, event.Retention{MaxRuns: &kept}); err != nil {
 		s.t.Fatal(err)
 	}
+	if s.forgets() { // the API accepts no time that fits into a seed
+		forget := event.SetRetention{Retention: event.Retention{MaxRuns: &kept, ForgetAfterMs: new(int64(2000))}}
+		if _, err := s.cluster.Node(s.cluster.Leader()).Propose(s.ctx, forget); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+// forgets reports whether the cluster forgets the ids of purged runs. A request must not take longer than that, so the nodes
+// of such a seed have no faults.
+func (s setting) forgets() bool {
+	return s.retention && !s.nodeFaults && !s.clocks && roll(s.seed, "forgetting").chance(0.6)
 }
 
 // retainMs gives some runs a short retention time of their own. The least age for the whole cluster is too long for a seed.

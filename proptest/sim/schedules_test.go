@@ -29,6 +29,7 @@ func (s *simulation) planSchedule(d dice, g *program.Generator, id event.Schedul
 	sc := &schedule{id: id, every: millis(pick[int64](d, 1000, 1500, 3000)), generated: g.Job()}
 	t := terms{pick(d, s.agents...), anyPriority(d), true}
 	sc.plan = event.SchedulePlan{Cron: fmt.Sprint("@every ", sc.every), Agent: t.agent, Priority: t.priority, TimeoutMs: sc.generated.TimeoutMs}
+	sc.plan.RetainMs = s.retainMs(roll(s.seed, "retention", id), 0.5)
 	sc.plan.Input, _ = json.Marshal(input{}) // it is plain data
 	if limit := sc.generated.Limit; limit != nil {
 		sc.plan.Limit = event.Limit(*limit)

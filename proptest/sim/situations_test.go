@@ -82,6 +82,9 @@ func situations() []situation {
 		{"a deferred child runs after a cancel", inAttempt(func(a *attempt) bool { return a.stay.CallerStatus == event.StatusCancelled })},
 		{"a deferred child is skipped", inRun(func(_ *history, r *run) bool { return r.last.Skipped && r.last.DeferOn != 0 })},
 		{"the question of a child is approved", inAttempt(func(a *attempt) bool { return a.Answered && a.Caller != nil })},
+		{"a host gets a run after an id was forgotten", func(h *history) bool {
+			return slices.ContainsFunc(h.created, func(r *run) bool { return r.last.Epoch > event.EpochsPerCycle })
+		}},
 		{"a question is approved again under retention", func(h *history) bool {
 			return h.retention && slices.ContainsFunc(h.answers, func(a *answer) bool { return a.again && a.err == nil })
 		}},

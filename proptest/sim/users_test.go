@@ -92,6 +92,9 @@ func (s *simulation) expect(thread event.ThreadID, err error, possible ...error)
 	if s.retention {
 		possible = append(possible, event.ErrRunDeleted)
 	}
+	if s.forgets() {
+		possible = append(possible, event.ErrRunNotFound)
+	}
 	if err != nil && s.ctx.Err() == nil && !slices.ContainsFunc(possible, func(p error) bool { return errors.Is(err, p) }) {
 		s.locked(func() { s.breaks("requests succeed", thread, "%v", err) })
 	}

@@ -40,6 +40,13 @@ groups:
         annotations:
           summary: "Nodes hold different states"
           runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/monitor.md#runlogstatesdiffer
+      - alert: RunlogScheduleSkips
+        expr: max(runlog_schedules_skipping) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} schedules keep skipping their times"
+          runbook_url: http://{{ with query "up{job='runlog'} == 1" }}{{ . | first | label "instance" | reReplaceAll ":9437$" ":4437" }}{{ end }}/docs/howto/monitor.md#runlogscheduleskips
       - alert: RunlogNodeDamaged
         expr: increase(runlog_repairs_total[1h]) > 0
         labels: {severity: warning}

@@ -84,7 +84,7 @@ type threadTranscript struct {
 	fold    projection.Fold    // nil: nobody has computed it yet
 	at      event.ThreadCursor // all events before it are in the fold
 	begun   bool               // the run at this place has begun in the fold
-	deleted uint64             // how many runs of the thread had been deleted
+	deleted uint64             // see deletedRuns
 	branch  keptBranch         // only for the transcript of a branch
 
 	size int // in threadTranscripts.bytes; protected by its mu

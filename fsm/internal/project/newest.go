@@ -58,12 +58,12 @@ func (rd *ProjectionReader) ThreadTranscript(ctx context.Context, id event.Threa
 	return t.fold, func() { kept.giveBack(key, t) }, nil
 }
 
-// deletedRuns returns how many runs of the thread were deleted. While this number is the same, the thread's ended runs
+// deletedRuns returns the thread's stored.ThreadHead.Losses. While this number is the same, the thread's ended runs
 // are the same, too.
 func (rd *ProjectionReader) deletedRuns(id event.ThreadID) (n uint64, err error) {
 	err = rd.state.Look(func() error {
 		t, err := rd.state.FindThread(id)
-		n = uint64(t.Next) - t.Live
+		n = t.Losses()
 		return err
 	})
 	return n, err

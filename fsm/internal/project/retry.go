@@ -158,7 +158,7 @@ func (rd *RetryReader) withChain(ctx context.Context, id event.RunID, use func(*
 	var chain []*earlier.Run
 	for id != "" {
 		s, err := rd.state.ReadRun(id)
-		if errors.Is(err, event.ErrRunDeleted) {
+		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) && len(chain) > 0 {
 			return &event.NotRetryable{Reason: event.RetryIncomplete}
 		}
 		if err != nil {

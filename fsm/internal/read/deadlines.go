@@ -18,20 +18,24 @@ import (
 type Deadlines struct {
 	state  *state.State
 	search *retentionSearch
+	forget *forgetSearch
 }
 
 // NewDeadlines returns the deadlines of s. ended is what the flusher reports about the index of ended runs.
 func NewDeadlines(s *state.State, ended *upkeep.EndedIndex) Deadlines {
-	return Deadlines{s, &retentionSearch{state: s, ended: ended}}
+	return Deadlines{s, &retentionSearch{state: s, ended: ended}, &forgetSearch{state: s}}
 }
 
-// Overdue returns commands that time out runs, that delete streams whose TTL or end time is over, and that purge runs whose
-// retention time is over: at most limit of each. If a stream's command had no effect, the stream is returned again a
+// Overdue returns commands that time out runs, that delete streams whose TTL or end time is over, that purge runs whose
+// retention time is over, and that forget ids and places: at most limit of each.
+//
+// If a stream's command had no effect, the stream is returned again a
 // second later. A run that cannot be read is reported in unreadable and does not affect the others.
 func (d *Deadlines) Overdue(limit int) (due []event.Command, unreadable []error) {
 	timeouts, unreadable := d.overdueTimeouts(limit)
 	purges, more := d.search.overdueRuns(limit)
-	return slices.Concat(timeouts, d.overdueStreams(limit), purges), append(unreadable, more...)
+	ids, others := d.forget.overdueIDs(limit)
+	return slices.Concat(timeouts, d.overdueStreams(limit), purges, ids), slices.Concat(unreadable, more, others)
 }
 
 // HasOverdueTimeout reports whether a run must be stopped now, or its questions must be closed.

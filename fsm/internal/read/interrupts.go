@@ -179,11 +179,11 @@ func (t *ThreadMoment) viewInterrupt(ctx context.Context, i *stored.Interrupt, v
 		return nil // the cluster has cancelled it
 	}
 	switch answerer, err := t.named(i.Answerer); {
-	case errors.Is(err, event.ErrRunDeleted):
-		return nil // the answer was deleted with its run
+	case errors.Is(err, event.ErrRunDeleted), errors.Is(err, event.ErrRunNotFound), err == nil && answerer.SID != i.Answered:
+		return nil // the answer was deleted with its run, whose id can be forgotten
 	case err == nil:
 		v.AnsweredBy = answerer.Author()
-	case !errors.Is(err, event.ErrRunNotFound): // the run must exist, so want reports that as damage
+	default:
 		return err
 	}
 	return t.want(ctx, i.Answered, i.AnswerAt, func(raw []byte) {

@@ -210,6 +210,9 @@ func (p *purge) look(key []byte, id event.RunID, newer uint64) (entryIs, error) 
 	switch {
 	case errors.Is(err, event.ErrRunDeleted):
 		return entryGone, nil
+	case errors.Is(err, event.ErrRunNotFound): // it is forgotten
+		p.stale = append(p.stale, slices.Clone(key))
+		return entryGone, nil
 	case err != nil:
 		return entryStays, err
 	case !bytes.Equal(stored.EndedKey(&r), key):

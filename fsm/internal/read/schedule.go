@@ -70,7 +70,7 @@ func (rd ScheduleReader) Schedules(prefix, cursor string, limit int, shown func(
 func (rd ScheduleReader) showSchedule(s *stored.Schedule, now event.Time) event.Schedule {
 	v := event.Schedule{
 		ID: s.ID, SchedulePlan: s.SchedulePlan, Paused: s.Paused, Next: []event.Time{}, LastRunID: s.LastRun,
-		ExpiresAt: state.ScheduleExpiry(rd.state.AccessKeys, s),
+		ExpiresAt: state.ScheduleExpiry(rd.state.AccessKeys, s), Skipped: s.Skipped,
 	}
 	table, next, err := timesOf(s)
 	if err != nil {

@@ -183,7 +183,7 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 	if keep {
 		err = s.Look(func() error {
 			for _, id := range l.ids {
-				if head, ok := s.Cache.Threads.Get(id); ok {
+				if head, ok := s.Cache.Threads.Get(stored.FingerprintOf(id)); ok {
 					heads[id] = head
 				}
 			}
@@ -213,7 +213,7 @@ func (l *threadLister) lookUp(ctx context.Context, s *state.State, view *stored.
 		err = s.Look(func() error {
 			for id, head := range read {
 				if s.Latest == view { // otherwise it can be older than what a flush has put into the cache
-					s.Cache.Threads.Add(id, head)
+					s.Cache.Threads.Add(stored.FingerprintOf(id), head)
 				}
 			}
 			return nil

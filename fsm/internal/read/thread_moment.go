@@ -26,6 +26,7 @@ type ThreadMoment struct {
 	open       []*stored.OpenRun // in order of creation
 	queued     []stored.StreamID // those of them that wait for the thread
 	timeOfDay  event.Time
+	flushed    uint64 // the index of the last entry that the view has
 	archive    state.ArchiveAccess
 	wanted     *wantedEvents // events that are read after the view is closed
 	*stored.View
@@ -54,6 +55,7 @@ func NewThreadMoment(s *state.State, id event.ThreadID) (*ThreadMoment, error) {
 				t.queued = append(t.queued, o.SID)
 			}
 		}
+		t.flushed = s.Flushed
 		t.View, t.archive, t.timeOfDay = s.View(), s.ArchiveAccess(), s.ClockLocked().TimeOfDay()
 		return nil
 	})
@@ -85,6 +87,9 @@ func (t *ThreadMoment) lay(o *stored.Overlay) {
 
 // at returns the run at a place, nil if it was deleted.
 func (t *ThreadMoment) at(n event.Ordinal) (*stored.Run, error) {
+	if n < t.head.First {
+		return nil, nil
+	}
 	p, ok := t.places[n]
 	if !ok {
 		var err error
@@ -194,7 +199,9 @@ func (t *ThreadMoment) named(id event.RunID) (*stored.Run, error) {
 			if n.Deleted { // a state that came from an export has no heads of deleted runs
 				return nil, n.Gone()
 			}
-			return nil, event.ErrRunNotFound
+			if n.SID.Order() >= stored.NewStreamID(t.flushed+1, 0).Order() { // otherwise the head is lost, which is damage
+				return nil, event.ErrRunNotFound
+			}
 		}
 		if r, err = stored.HeadRun(t.Txn, n.SID); err != nil {
 			return nil, err

@@ -129,6 +129,10 @@ func applyCommand(tx *transaction, position int, c event.Command) (event.Result,
 		return setRetention(tx, &c), nil
 	case event.PurgeRun:
 		return purgeRun(tx, &c)
+	case event.ForgetRun:
+		return forgetRun(tx, c.Run)
+	case event.ForgetPlaces:
+		return forgetPlaces(tx, c.Thread)
 
 	case event.SetArchive:
 		return setArchive(tx, &c), nil

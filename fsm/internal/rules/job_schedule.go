@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/runlog/runlog/event"
@@ -33,11 +34,16 @@ func putSchedule(tx *transaction, c *event.PutSchedule) event.Result {
 	case s.Equal(&old.SchedulePlan) && s.Owner == old.Owner && s.Paused == old.Paused:
 		return event.Result{}
 	}
+	if old != nil && (replaces(s.Input, old.Input) || replaces(s.Metadata, old.Metadata)) && tx.level >= event.LevelChanges {
+		noteErasure(tx)
+	}
 	key, _ := stored.ScheduleKeys(s.ID)
 	setPair(tx, key, s.EncodeSettings())
 	keepProgress(tx, s)
 	return event.Result{Created: old == nil}
 }
+
+func replaces(content, old []byte) bool { return len(old) > 0 && !bytes.Equal(content, old) }
 
 // deleteSchedule removes a schedule. Its input is content, like that of a run, so it must leave the files.
 func deleteSchedule(tx *transaction, id event.ScheduleID) event.Result {
@@ -69,6 +75,9 @@ func fireSchedule(tx *transaction, position int, c *event.FireSchedule) (event.R
 		if created.Run != nil && created.Run.ScheduledAt == c.Run.ScheduledAt {
 			s.LastRun = c.Run.Run
 		}
+		s.Skipped = 0
+	} else if c.Run != nil && tx.level >= event.LevelChanges {
+		s.Skipped++
 	}
 	keepProgress(tx, s)
 	return event.Result{}, nil

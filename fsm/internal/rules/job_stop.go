@@ -99,8 +99,8 @@ func newestChild(tx *transaction, call event.ThreadID, live []stored.StreamID) (
 // is deleted, only their order is known: the call counts if it was made after the work began.
 func belongsTo(tx *transaction, call event.ThreadID, child *stored.Run, work event.RunID) (bool, error) {
 	if child != nil {
-		caller, gone, err := existingRun(tx, child.Caller())
-		if work == "" || gone == nil {
+		caller, err := state.FindCaller(tx.state, child)
+		if work == "" || caller != nil || err != nil {
 			return err == nil && (work == "" || caller.Work() == work), err
 		}
 	}
@@ -111,11 +111,7 @@ func belongsTo(tx *transaction, call event.ThreadID, child *stored.Run, work eve
 	case err != nil || work == "":
 		return err == nil, err
 	}
-	began, err := tx.state.FindName(work)
-	if errors.Is(err, event.ErrRunNotFound) {
-		return false, nil
-	}
-	return began.SID.Order() < made.SID.Order(), err
+	return state.BeganBefore(tx.state, work, made.SID)
 }
 
 // closeQuestions ends the call of a child that waits for an answer. It cancels the child's questions. Those that have expired
@@ -230,11 +226,11 @@ func lateStop(tx *transaction, r *stored.Run) (event.Stop, error) {
 		return r.Dispatch.Stop, nil
 	}
 	for child := r; child.Caller() != "" && child.Dispatch.DeferOn == 0; {
-		caller, gone, err := existingRun(tx, child.Caller())
+		caller, err := state.FindCaller(tx.state, child)
 		if err != nil {
 			return event.StopNone, err
 		}
-		if gone != nil {
+		if caller == nil {
 			if why, err := stopOfAnswer(tx, r); why != event.StopNone || err != nil {
 				return why, err
 			}

@@ -62,7 +62,7 @@ func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int6
 		keep := r.Earlier[max(0, len(r.Earlier)-stored.MaxEarlier+1):]
 		r.Earlier = append(append([]event.EpochHolder(nil), keep...), event.EpochHolder{Epoch: r.Epoch, Holder: r.Holder})
 	}
-	r.Epoch++
+	r.Epoch = nextEpoch(tx, r)
 	r.Holder, r.LeaseMs, r.Lease = holder, leaseMs, event.LeaseStateHeld
 	if key != (event.IdempotencyKey{}) {
 		keep := r.Acquired[max(0, len(r.Acquired)-stored.MaxAcquisitions+1):]

@@ -96,7 +96,7 @@ func startNewRun(tx *transaction, position int, c *event.CreateRun, caller, retr
 	r.TakeoverMs = c.TakeoverMs
 	r.RetainMs = c.RetainMs
 	if c.Holder != "" {
-		r.CreateEpoch = r.Epoch + 1
+		r.CreateEpoch = nextEpoch(tx, r)
 		holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
 	}
 	setMetadata(tx, r, c.Metadata)

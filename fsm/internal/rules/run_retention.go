@@ -10,7 +10,13 @@ import (
 // run to purge.
 func setRetention(tx *transaction, c *event.SetRetention) event.Result {
 	mt := &tx.changes.Meta
-	mt.Retention.Retention = event.Retention{MaxAgeMs: own(c.MaxAgeMs), MaxRuns: own(c.MaxRuns)}
+	if c.ForgetAfterMs != nil {
+		if mt.Retention.ForgetAfterMs == nil {
+			mt.Forgetting.Since = tx.now
+		}
+		tx.effect(uint64(*c.ForgetAfterMs), uint64(mt.Forgetting.Since))
+	}
+	mt.Retention.Retention = event.Retention{MaxAgeMs: own(c.MaxAgeMs), MaxRuns: own(c.MaxRuns), ForgetAfterMs: own(c.ForgetAfterMs)}
 	var e stored.Encoder
 	mt.Retention.Encode(&e)
 	tx.effects.Write(e.B)

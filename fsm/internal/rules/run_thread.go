@@ -24,7 +24,7 @@ func writableThread(tx *transaction, id event.ThreadID) (*stored.ThreadChange, e
 	}
 	o.Grow(4*len(id) + len(head.Metadata) + 256)
 	o.Keys += 3
-	o.Threads[id] = t
+	o.Threads[id], o.Heads[stored.FingerprintOf(id)] = t, &t.ThreadHead
 	return t, nil
 }
 
@@ -36,6 +36,7 @@ func joinThread(tx *transaction, r *stored.Run) error {
 	}
 	if t.Next == 0 {
 		tx.changes.AddThreadName(r.Thread)
+		t.Cycle = tx.changes.Meta.Forgetting.Cycle
 	}
 	r.Ordinal = t.Next
 	t.ID = r.Thread
@@ -153,7 +154,7 @@ func repeatsAnswer(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, e
 		return takesBack(tx, r, i)
 	}
 	by, gone, err := existingRun(tx, i.Answerer)
-	return gone == nil && err == nil && (by.ID == r.First() || by.First() == r.First()), err
+	return gone == nil && err == nil && by.SID == i.Answered && (by.ID == r.First() || by.First() == r.First()), err
 }
 
 // noteDialogue records the questions and answers in events. The events begin at offset first of the run, and

@@ -90,7 +90,7 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 	r.CreateKey = c.Key
 	r.Opened(c)
 	if c.Holder != "" {
-		r.CreateEpoch = r.Epoch + 1
+		r.CreateEpoch = nextEpoch(tx, r)
 		holdRun(tx, r, c.Holder, c.LeaseMs, c.Key)
 	}
 	if walk != nil {

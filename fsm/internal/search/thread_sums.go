@@ -33,7 +33,7 @@ func (t *threadSums) get(id event.ThreadID, head *stored.ThreadHead) (stored.Thr
 		err = t.state.ViewStored(func(v *stored.View) error { sum = stored.GetThreadSum(v.Txn, id, index.Version); return nil })
 	}
 	if !sum.Fits(head) {
-		sum = stored.ThreadSum{Deleted: head.Deleted()}
+		sum = stored.ThreadSum{Deleted: head.Losses()}
 	}
 	return sum, err
 }

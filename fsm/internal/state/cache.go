@@ -22,12 +22,12 @@ const (
 // Cache contains flushed state that is also in Badger. If something is removed from the cache, it is read again. The
 // cache never influences what Apply decides.
 type Cache struct {
-	names *lru.Cache[event.RunID, stored.NameEntry] // zero: no run ever had the id
+	names *lru.Cache[event.RunID, stored.NameEntry] // zero: the id is not in use
 	runs  *lru.Cache[stored.StreamID, *stored.Run]  // never changed after they are added
 
 	streamNames *lru.Cache[event.StreamName, stored.NameEntry]
 	streams     *lru.Cache[stored.StreamID, *stored.Stream] // never changed after they are added
-	Threads     *lru.Cache[event.ThreadID, stored.ThreadHead]
+	Threads     *lru.Cache[stored.Fingerprint, stored.ThreadHead]
 	places      *lru.Cache[stored.Place, stored.Placed]
 
 	// Only the FSM goroutine uses these. Each set is complete and includes the overlays.
@@ -45,7 +45,7 @@ func newCache() *Cache {
 
 		streamNames: must(lru.New[event.StreamName, stored.NameEntry](cachedRuns)),
 		streams:     must(lru.New[stored.StreamID, *stored.Stream](cachedRuns)),
-		Threads:     must(lru.New[event.ThreadID, stored.ThreadHead](CachedThreads)),
+		Threads:     must(lru.New[stored.Fingerprint, stored.ThreadHead](CachedThreads)),
 		places:      must(lru.New[stored.Place, stored.Placed](cachedPlaces)),
 	}
 	c.used = must(simplelru.NewLRU(cachedUsedRuns, func(_ stored.StreamID, ids *stored.HashSet[event.IDHash]) { c.usedIDs -= ids.Len() }))

@@ -76,8 +76,8 @@ func (l *layers) Drop(names stored.NameIndex) {
 			l.Cache.streams.Remove(sid)
 		}
 	}
-	for id, t := range o.Threads {
-		l.Cache.Threads.Add(id, t.ThreadHead)
+	for fp, t := range o.Heads {
+		l.Cache.Threads.Add(fp, *t)
 	}
 	for at, p := range o.Places {
 		l.Cache.places.Add(at, p)

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/runlog/runlog/event"
@@ -120,13 +119,13 @@ func (n needs) byCaller(r *stored.Run) (bool, error) {
 	if r.Caller() == "" {
 		return false, nil
 	}
-	caller, err := n.find(r.Caller())
+	caller, err := FindCaller(n.state, r)
 	if err != nil || caller != nil && caller.Status == event.StatusCompleted {
 		return false, err
 	}
 	unfinished, err := n.unfinished(event.CallerThread(r.Thread))
 	for _, u := range unfinished { // by their order, because the caller itself can be purged
-		if began, err := n.state.FindName(u.Work()); err != nil || began.SID.Order() < r.SID.Order() {
+		if before, err := BeganBefore(n.state, u.Work(), r.SID); before || err != nil {
 			return true, err
 		}
 	}
@@ -156,7 +155,7 @@ func (n needs) unfinished(thread event.ThreadID) (runs []*stored.Run, err error)
 		}
 	}
 	for _, id := range ids {
-		r, err := n.find(id)
+		r, err := findNamed(n.state, id)
 		if err != nil {
 			return nil, err
 		}
@@ -229,11 +228,11 @@ func (n needs) undecided(thread event.ThreadID) (questions []*stored.Interrupt, 
 	for _, i := range all {
 		open := i.Status == event.InterruptPending || n.atWork(i)
 		if !open && i.Answerer != "" && i.Answered == (stored.StreamID{}) {
-			by, err := n.find(i.Answerer)
+			by, err := findNamed(n.state, i.Answerer)
 			if err != nil {
 				return nil, err
 			}
-			open = by != nil && Unseen(by)
+			open = by != nil && by.Thread == thread && Unseen(by)
 		}
 		if open {
 			questions = append(questions, i)
@@ -260,7 +259,7 @@ func (n needs) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, error) {
 		gaveBack, _, err := n.lookBetween(r, answerer.Ordinal)
 		return gaveBack, err
 	}
-	asker, err := n.find(i.Asked)
+	asker, err := findNamed(n.state, i.Asked)
 	switch {
 	case asker == nil: // the search reads questions before it takes the lock
 		return false, err
@@ -275,21 +274,12 @@ func (n needs) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, error) {
 // mayHaveClosed reports whether a completed run can have the result of a question's tool. Only the first one after the question
 // can, because later ones have found the call as that one has left it.
 func (n needs) mayHaveClosed(r *stored.Run, i *stored.Interrupt) (bool, error) {
-	asker, err := n.find(i.Asked)
+	asker, err := findNamed(n.state, i.Asked)
 	if asker == nil || asker.Ordinal > r.Ordinal || r.Ordinal-asker.Ordinal > mostBetween {
 		return false, err
 	}
 	_, completed, err := n.lookBetween(asker, r.Ordinal)
 	return !completed, err
-}
-
-// find returns nil for a deleted run.
-func (n needs) find(id event.RunID) (*stored.Run, error) {
-	r, err := n.state.FindRun(id)
-	if errors.Is(err, event.ErrRunDeleted) {
-		return nil, nil
-	}
-	return r, err
 }
 
 // startAndEnd is the number of events of a run in which nothing has happened.

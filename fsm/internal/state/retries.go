@@ -1,8 +1,6 @@
 package state
 
 import (
-	"errors"
-
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 )
@@ -65,8 +63,8 @@ func findFirst(s *State, r *stored.Run) (*stored.Run, error) {
 	if r.First() == "" {
 		return r, nil
 	}
-	first, err := s.FindRun(r.First())
-	if errors.Is(err, event.ErrRunDeleted) {
+	first, err := findNamed(s, r.First())
+	if err == nil && (first == nil || first.SID.Order() > r.SID.Order()) { // a later run can have a forgotten id
 		return r, nil
 	}
 	return first, err

@@ -39,7 +39,7 @@ func (l *runLookup) FindRun(id event.RunID) (*stored.Run, error) {
 func (l *runLookup) FindName(id event.RunID) (stored.NameEntry, error) {
 	for _, o := range l.Overlays() {
 		if n, ok := o.Names[id]; ok {
-			return n, nil
+			return usedName(n)
 		}
 	}
 	n, ok := l.Cache.names.Get(id)
@@ -52,6 +52,10 @@ func (l *runLookup) FindName(id event.RunID) (stored.NameEntry, error) {
 			return n, err
 		}
 	}
+	return usedName(n)
+}
+
+func usedName(n stored.NameEntry) (stored.NameEntry, error) {
 	if n == (stored.NameEntry{}) {
 		return n, event.ErrRunNotFound
 	}

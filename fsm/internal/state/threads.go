@@ -16,12 +16,16 @@ type threadLookup struct {
 	*layers
 }
 
-// FindThread returns a thread's head. If the thread never had a run, this is the zero head.
+// FindThread returns a thread's head. If the thread never had a run or is forgotten, this is the zero head.
 func (l *threadLookup) FindThread(id event.ThreadID) (stored.ThreadHead, error) {
-	if t, ok := l.MemoryThread(id); ok {
+	return l.FindHead(stored.FingerprintOf(id))
+}
+
+// FindHead is FindThread for the fingerprint of an id.
+func (l *threadLookup) FindHead(fp stored.Fingerprint) (stored.ThreadHead, error) {
+	if t, ok := l.memoryHead(fp); ok {
 		return t, nil
 	}
-	fp := stored.FingerprintOf(id)
 	names := l.names
 	if names.Lacks(stored.ThreadHeadKey(fp)) {
 		return stored.ThreadHead{}, nil
@@ -30,21 +34,25 @@ func (l *threadLookup) FindThread(id event.ThreadID) (stored.ThreadHead, error) 
 	err := l.fetch(func(txn *badger.Txn) (err error) {
 		t, err = stored.FindThreadHead(txn, fp, names)
 		return err
-	}, func() { l.Cache.Threads.Add(id, t) })
+	}, func() { l.Cache.Threads.Add(fp, t) })
 	return t, err
 }
 
 // MemoryThread is FindThread for data in memory only.
 func (l *threadLookup) MemoryThread(id event.ThreadID) (t stored.ThreadHead, ok bool) {
-	for _, o := range l.Overlays() {
-		if t := o.Threads[id]; t != nil {
-			return t.ThreadHead, true
-		}
-	}
-	return l.Cache.Threads.Get(id)
+	return l.memoryHead(stored.FingerprintOf(id))
 }
 
-// FindPlace returns what is at a place of the thread. The place must have been used.
+func (l *threadLookup) memoryHead(fp stored.Fingerprint) (t stored.ThreadHead, ok bool) {
+	for _, o := range l.Overlays() {
+		if t := o.Heads[fp]; t != nil {
+			return *t, true
+		}
+	}
+	return l.Cache.Threads.Get(fp)
+}
+
+// FindPlace returns what is at a place of the thread. The place must have been used, and must not be forgotten.
 func (l *threadLookup) FindPlace(at stored.Place) (p stored.Placed, err error) {
 	for _, o := range l.Overlays() {
 		if p, ok := o.Places[at]; ok {
@@ -99,6 +107,10 @@ func (s *State) ReadPlace(id event.ThreadID, n event.Ordinal) (read *RunRead, le
 		t, err := s.FindThread(id)
 		if err != nil || n >= t.Next {
 			return err
+		}
+		if n < t.First { // nobody knows how many events it had
+			left = &stored.Placed{Purged: true, Tail: event.MaxOffset}
+			return nil
 		}
 		p, err := s.FindPlace(stored.Place{Thread: stored.FingerprintOf(id), Ordinal: n})
 		if err != nil {

@@ -1,6 +1,12 @@
 package workload
 
-import "github.com/runlog/runlog/event"
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+
+	"github.com/runlog/runlog/event"
+)
 
 // The moves of the leader. It does not wait until a time is over, so Apply must reject many of its verdicts.
 
@@ -65,6 +71,23 @@ func purge(w *Workload) {
 	if r, ok := w.run(ended); ok {
 		w.send(event.PurgeRun{Run: r.RunID, Newer: w.rnd.Uint64N(4)})
 	}
+}
+
+// forget forgets a deleted run and the first places of a thread. Sometimes a new run gets the id.
+func forget(w *Workload) {
+	thread := w.thread()
+	for _, id := range newest(w.runs, 20) {
+		if _, err := w.state.RunHead(context.Background(), id); !errors.Is(err, event.ErrRunDeleted) || w.oneIn(3) {
+			continue
+		}
+		thread = of(w, thread, thread, event.ThreadID(id))
+		if w.send(event.ForgetRun{Run: id}); w.oneIn(2) {
+			w.send(event.CreateRun{Run: id, Thread: thread, Holder: w.holder(), LeaseMs: 1000})
+		}
+		break
+	}
+	hash := sha256.Sum256([]byte(thread))
+	w.send(event.ForgetPlaces{Thread: [16]byte(hash[:])})
 }
 
 func fire(w *Workload) {

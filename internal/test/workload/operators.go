@@ -19,6 +19,10 @@ func setRetention(w *Workload) {
 	w.send(event.SetRetention{Retention: event.Retention{MaxAgeMs: w.ms(), MaxRuns: sometimes(w, 2, new(int64(1)))}})
 }
 
+func setForgetting(w *Workload) {
+	w.send(event.SetRetention{Retention: event.Retention{MaxAgeMs: w.ms(), ForgetAfterMs: new(of[int64](w, 0, 0, 300))}})
+}
+
 func changeArchive(w *Workload) {
 	w.sendOne(
 		event.SetArchive{Enabled: new(true)},
@@ -50,6 +54,9 @@ func changeSchedule(w *Workload) {
 		ID: of[event.ScheduleID](w, "s", "acme:s"), Paused: sometimes(w, 3, new(w.oneIn(3))),
 		Plan:  event.SchedulePlan{Cron: of(w, "@every 1s", "@every 1s", "@hourly"), Zone: "UTC", Agent: w.agent(), Input: sometimes(w, 4, []byte(`{}`))},
 		Owner: sometimes(w, 2, event.ScheduleOwner{Key: w.keyID(), Revocable: true}),
+	}
+	if w.has(event.LevelChanges) {
+		c.Plan.RetainMs = w.ms()
 	}
 	w.sendOne(c, c, c, event.DeleteSchedule{ID: c.ID})
 }

@@ -105,7 +105,8 @@ func subscribe(w *Workload) {
 		event.SubscriptionConfig{Type: event.SubscriptionPullWake, Pattern: "b", Streams: []event.StreamName{"a"}, WakeStream: "wakes", LeaseMs: 1000},
 		event.SubscriptionConfig{Type: event.SubscriptionPullWake, Pattern: "*", WakeStream: "wakes", LeaseMs: 1000},
 	)}
-	w.sendOne(&c, &c, &event.OwnedSubscribe{Subscribe: c, Owner: w.keyID()}, event.Unsubscribe{ID: c.ID})
+	owned := &event.OwnedSubscribe{Subscribe: c, Owner: w.keyID()} // its key is often missing
+	w.sendOne(&c, &c, owned, owned, event.Unsubscribe{ID: c.ID})
 }
 
 func link(w *Workload) {

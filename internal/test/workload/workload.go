@@ -72,6 +72,7 @@ var (
 	jobs          = &feature{event.LevelJobs}
 	schedules     = &feature{event.LevelJobs}
 	conditions    = &feature{event.LevelChanges}
+	forgetting    = &feature{event.LevelChanges}
 )
 
 // features says in how many of ten logs a feature occurs, and which moves it adds. Other moves ask [Workload.uses].
@@ -105,6 +106,7 @@ var features = []struct {
 	{jobs, 4, []move{setAgent}},
 	{schedules, 3, []move{changeSchedule, fire, fire, changeKeys, changeClock}},
 	{conditions, 5, nil},
+	{forgetting, 3, []move{setForgetting, deleteRun, deleteRun, forget, forget}},
 }
 
 // New returns a workload whose seed chooses the features.

@@ -104,6 +104,8 @@ export class Hold {
     this.threadId = run.threadId;
     this.holder = run.holder;
     this.epoch = run.epoch;
+    /** How many leases the run has had, with this one. */
+    this.leases = run.epoch % epochsPerCycle;
     /** The number of events in the log. */
     this.tail = run.tail;
     this.leaseMs = run.leaseMs;
@@ -362,3 +364,6 @@ export const givenUp = (cause) => new RunlogError("released", "the caller gave t
  */
 export const outlasted = (what, times) =>
   new RunlogError("too_many_takeovers", `${what} was cut off ${times} times in a row. It takes longer than one invocation of the handler.`);
+
+/** A cluster that forgets ids adds a multiple of this to the epochs of new runs. */
+export const epochsPerCycle = 1e9;

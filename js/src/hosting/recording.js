@@ -94,9 +94,9 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   const read = async () => {
     try {
       iterator = iterate(await source());
-      if (onTakeover === "replay" && hold.epoch - 1 > maxCutOffs) { // each invocation starts the agent again
+      if (onTakeover === "replay" && hold.leases - 1 > maxCutOffs) { // each invocation starts the agent again
         Promise.resolve(iterator.return?.()).catch(() => {});
-        throw outlasted("The agent", hold.epoch - 1);
+        throw outlasted("The agent", hold.leases - 1);
       }
       const begun = hold.takenOver && onTakeover === "continue";
       let events = oneRun(iterator, hold, { tenant, input, begun });

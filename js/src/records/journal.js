@@ -1,3 +1,4 @@
+import { epochsPerCycle } from "../holding/hold.js";
 import { isTransient, runPath, threadPath } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
 import { withdrawal } from "../events.js";
@@ -20,7 +21,7 @@ export class Journal {
   #hold;
   /** The records that refer to events before them, by the offsets of these. @type {Map<number, Finished>} */
   #referring = new Map();
-  /** The epoch in which a step last finished, plus the releases since then. */
+  /** The number of the lease in which a step last finished, plus the releases since then. */
   #excused = 1;
   /** Whether the records were read, with all that a host needs to know about earlier runs. */
   #complete = false;
@@ -68,7 +69,7 @@ export class Journal {
 
   /** The number of takeovers in a row without a finished step. */
   get takeovers() {
-    return this.#hold.epoch - this.#excused;
+    return this.#hold.leases - this.#excused;
   }
 
   /** @param {Usage[] | undefined} usage */
@@ -161,7 +162,7 @@ export class Journal {
     if (typeof record.step !== "string") return;
     for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--) this.#referring.set(offset - back, record);
     if (record.interrupted) return;
-    this.#excused = epoch;
+    this.#excused = epoch % epochsPerCycle;
     this.cutOffs = 0;
   }
 

@@ -87,7 +87,7 @@ export class Runner {
     if (!repeat || !hold.isConfirmed || name.length > longName) return true;
     // If the question opens again, the next run learns from these records what has begun, and with which keys.
     if (journal.mayAnswer || (callId !== undefined && !journal.calls.has(callId))) return true;
-    return attempt > 1 || (hold.epoch > 1 && !outbox.hasBegun); // so `attempt` grows if a step kills each of its hosts
+    return attempt > 1 || (hold.leases > 1 && !outbox.hasBegun); // so `attempt` grows if a step kills each of its hosts
   }
 
   /**

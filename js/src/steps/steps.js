@@ -243,7 +243,7 @@ export class Steps {
    */
   async call(agent, contextOf) {
     this.hasAgent = true;
-    if (this.#hold.takenOver && this.#hold.epoch > 1) {
+    if (this.#hold.takenOver && this.#hold.leases > 1) {
       await this.#journal.peek();
       if (this.#journal.hasRecords) await this.ready();
     }

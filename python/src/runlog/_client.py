@@ -7,7 +7,6 @@ import inspect
 import math
 import os
 import re
-import math
 import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing

@@ -107,7 +107,7 @@ class Run(Generic[RunInput]):
         hold, in_program = execution.hold, self._tenant.in_program
         self.run_id, self.thread_id, self.epoch = in_program(hold.run_id), in_program(hold.thread_id), hold.epoch
         self.agent, self.metadata = hold.run.get("agent") or None, hold.metadata or {}
-        self.taken_over = hold.epoch > 1 + execution.journal.releases_to_wait
+        self.taken_over = hold.lease_number > 1 + execution.journal.releases_to_wait
         self._input: Json = (execution.journal.started or {}).get("input") or {}
         self.messages = execution.branch["messages"]
         self.created_by, self.retry_of = hold.created_by, in_program(hold.run.get("retryOf"))

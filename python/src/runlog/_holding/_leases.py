@@ -38,6 +38,8 @@ class Hold:
         self.run_id: str = run["runId"]
         self.thread_id: str = run["threadId"]
         self.epoch: int = run["epoch"]
+        # How many leases the run has had. A cluster that forgets ids adds a multiple of a billion to its epochs.
+        self.lease_number = self.epoch % 1_000_000_000
         self.holder: str = run["holder"]
         self.first_run_id: str = run.get("firstRunId") or self.run_id
         """A retry continues the work of this run, with its input and its keys."""

@@ -187,7 +187,7 @@ class Display(BaseCallbackHandler):
         It returns the corrections that remove those of the failed runs before a retry.
         """
         execution, hold = self._execution, self._execution.hold
-        if not self._has_asides and not (self._is_chat and (hold.epoch > 1 or hold.is_retry)):
+        if not self._has_asides and not (self._is_chat and (hold.lease_number > 1 or hold.is_retry)):
             return []
         scope = "branch" if hold.is_retry else None
         shown = (await execution.nodes.read(run_path(hold.run_id, "/transcript"), scope=scope))["messages"]

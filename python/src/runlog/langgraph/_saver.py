@@ -71,7 +71,8 @@ class Saver(BaseCheckpointSaver[int]):
     def first_step(self, namespace: str) -> int | None:
         """Returns the step at which an earlier host of this run has begun or resumed a graph of `invoke`."""
         hold, step = self.store.execution.hold, None
-        for change in reversed(self.store.history) if self._display and (hold.epoch > 1 or hold.is_retry) else ():
+        continues = hold.lease_number > 1 or hold.is_retry
+        for change in reversed(self.store.history) if self._display and continues else ():
             for operation in reversed(change.operations) if change.run_id == hold.run_id else ():
                 if operation[:3] == ["checkpoint", hold.thread_id, namespace]:
                     metadata = self.load(operation[5])[1]

@@ -1,0 +1,42 @@
+package event
+
+import "github.com/runlog/runlog/event/encoding"
+
+// EpochsPerCycle is the distance between the first epochs of two cycles. A cluster that forgets ids begins new cycles, so that a
+// new run with an old id has none of the old run's epochs. The first lease of a run has the epoch 1 in cycle 0, and
+// 1,000,000,001 in cycle 1. The run stays in that cycle.
+const EpochsPerCycle Epoch = 1_000_000_000
+
+// Leases returns how many leases a run with this epoch has had.
+func (e Epoch) Leases() int { return int(e % EpochsPerCycle) }
+
+// ForgetRun is the leader's verdict that nothing needs the id of a deleted run any more. Apply refuses it (StaleVerdict)
+// unless [Retention.ForgetAfterMs] is over.
+type ForgetRun struct{ Run RunID }
+
+// ForgetPlaces is the leader's verdict that [Retention.ForgetAfterMs] is over for the first places of a thread. With its last
+// place, the thread is forgotten. Apply refuses it (StaleVerdict) if no place can go.
+type ForgetPlaces struct {
+	// Thread is the first half of the SHA-256 of the id. The cluster has nothing else of the id of an empty thread.
+	Thread [16]byte
+}
+
+// MaxForgottenPlaces is how many places one [ForgetPlaces] looks at. Apply uses it, so it must stay stable.
+const MaxForgottenPlaces = 16
+
+// Kind returns the command's number.
+func (ForgetRun) Kind() Kind { return KindForgetRun }
+
+// Kind returns the command's number.
+func (ForgetPlaces) Kind() Kind { return KindForgetPlaces }
+
+func (c ForgetRun) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
+func decodeForgetRun(w *wire) Command        { return ForgetRun{Run: RunID(w.Text())} }
+
+func (c ForgetPlaces) encode(dst []byte) []byte { return append(dst, c.Thread[:]...) }
+
+func decodeForgetPlaces(w *wire) Command {
+	var c ForgetPlaces
+	copy(c.Thread[:], w.Take(16))
+	return c
+}

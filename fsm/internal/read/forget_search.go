@@ -1,0 +1,149 @@
+package read
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// forgetRestMs is the shortest time between two passes. In this time, a flush writes what the first one has forgotten.
+const forgetRestMs = 1000
+
+// forgetSearch is the leader's search for tombstones that can go. It passes through all names and all threads in steps, and
+// then rests until the first remaining tombstone is due. So it needs no index, and also finds what earlier versions have left.
+type forgetSearch struct {
+	state *state.State
+
+	mu      sync.Mutex
+	store   *stored.Store
+	afterMs int64 // the setting for which wake was computed
+	// names and threads are the keys at which the pass continues. They are nil when their part is complete.
+	names, threads []byte
+	wake           event.Time // when the next pass must begin
+}
+
+// overdueIDs returns at most limit verdicts about ids, and as many about threads.
+func (s *forgetSearch) overdueIDs(limit int) (due []event.Command, unreadable []error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	mt, flushed, view := s.open()
+	if view == nil {
+		return nil, nil
+	}
+	defer view.Close()
+	step := forgetStep{state: s.state, meta: &mt, tombstones: stored.NewTombstones(view.Txn), limit: limit, wake: s.wake}
+	defer step.tombstones.Close()
+	var errs [3]error
+	begins := s.names == nil && s.threads == nil
+	if begins {
+		unseen := mt.Now // the pass can miss the tombstones from this time on
+		if !flushed {
+			unseen, errs[0] = step.tombstones.Time()
+		}
+		step.wake = mt.ForgetsAt(unseen)
+	}
+	if begins || s.names != nil {
+		s.names, errs[1] = step.names(s.names)
+	}
+	if begins || s.threads != nil {
+		s.threads, errs[2] = step.threads(s.threads)
+	}
+	s.wake = max(step.wake, mt.Now+forgetRestMs)
+	if err := errors.Join(errs[:]...); err != nil && !errors.Is(err, state.ErrClosed) {
+		unreadable = append(unreadable, s.state.NoteDamage(err))
+	}
+	return step.due, unreadable
+}
+
+// open returns the state to search, with the present time. The view is nil if there is nothing to do.
+func (s *forgetSearch) open() (mt stored.Meta, flushed bool, view *stored.View) {
+	s.state.Mu.RLock()
+	defer s.state.Mu.RUnlock()
+	if mt = s.state.Active.Meta; s.state.Store == nil || mt.ForgetsAt(0) == stored.Never {
+		return mt, false, nil
+	}
+	if after := *mt.Retention.ForgetAfterMs; s.store != s.state.Store || s.afterMs != after {
+		s.store, s.afterMs, s.names, s.threads, s.wake = s.state.Store, after, nil, nil, 0
+	}
+	if mt.Now = s.state.ClocksNow().Now; s.names == nil && s.threads == nil && mt.Now < s.wake {
+		return mt, false, nil
+	}
+	return mt, s.state.Flushed >= mt.Index, s.state.View()
+}
+
+// forgetStep is one step of a pass.
+type forgetStep struct {
+	state      *state.State
+	meta       *stored.Meta
+	tombstones *stored.Tombstones
+	limit      int
+
+	due  []event.Command
+	wake event.Time
+}
+
+// propose also asks for another pass, because the verdict can be lost, and because other ids can have waited for this one.
+func (p *forgetStep) propose(c event.Command) { p.due, p.wake = append(p.due, c), p.meta.Now }
+
+func (p *forgetStep) names(from []byte) (next []byte, err error) {
+	seen, checked := 0, 0
+	return p.tombstones.EachName(from, func(id event.RunID, n stored.NameEntry) (bool, error) {
+		if seen++; seen > mostSeen || checked == p.limit {
+			return false, nil
+		}
+		if !n.Deleted {
+			return true, nil
+		}
+		if at := p.meta.ForgetsAt(n.DeletedAt); at > p.meta.Now {
+			p.wake = min(p.wake, at)
+			return true, nil
+		}
+		checked++
+		free, err := p.isFree(id)
+		if p.wake = min(p.wake, p.meta.Now+event.Time(searchAgain.Milliseconds())); free {
+			p.propose(event.ForgetRun{Run: id})
+		}
+		return true, err
+	})
+}
+
+// isFree reports whether nothing needs an id. Apply repeats only [state.Forgettable], because the other reasons come from runs
+// and calls that existed before the deletion.
+func (p *forgetStep) isFree(id event.RunID) (free bool, err error) {
+	if p.tombstones.HasDescendant(id) {
+		return false, nil
+	}
+	err = p.state.Look(func() error {
+		n, due, err := state.Forgettable(p.state, id, p.meta.Now)
+		if !due {
+			return err
+		}
+		needed, err := state.MayBeCalledAgain(p.state, id, n.SID)
+		free = !needed && err == nil
+		return err
+	})
+	return free, err
+}
+
+func (p *forgetStep) threads(from []byte) (next []byte, err error) {
+	const perVerdict = event.MaxForgottenPlaces - 1
+	seen, left := 0, p.limit
+	return p.tombstones.EachThread(from, func(thread stored.Fingerprint, head *stored.ThreadHead) (bool, error) {
+		if seen++; seen > mostSeen || left == 0 {
+			return false, nil
+		}
+		if head.Deleted() == 0 {
+			return true, nil
+		}
+		due, at, err := p.meta.DuePlaces(head, left*perVerdict, func(n event.Ordinal) (stored.Placed, error) {
+			return p.tombstones.Place(stored.Place{Thread: thread, Ordinal: n})
+		})
+		for p.wake = min(p.wake, at); due > 0 && err == nil; due, left = due-perVerdict, left-1 {
+			p.propose(event.ForgetPlaces{Thread: thread})
+		}
+		return at > p.meta.Now, err // otherwise the next step continues with this thread
+	})
+}

@@ -1,0 +1,46 @@
+package rules
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// forgetRun frees the id of a deleted run.
+func forgetRun(tx *transaction, id event.RunID) (event.Result, error) {
+	n, due, err := state.Forgettable(tx.state, id, tx.now)
+	if !due {
+		return refuse(event.ErrStaleVerdict), err
+	}
+	stored.ForgetName(tx.changes, id, n)
+	tx.effects.Write(n.SID[:])
+	tx.effect(tx.changes.Meta.Forgetting.Cycle)
+	noteErasure(tx) // an id can name a person
+	return event.Result{}, nil
+}
+
+// forgetPlaces removes what old runs have left at the beginning of a thread, and the thread if that is all.
+func forgetPlaces(tx *transaction, thread stored.Fingerprint) (event.Result, error) {
+	head, err := tx.state.FindHead(thread)
+	if err != nil {
+		return event.Result{}, err
+	}
+	due, _, err := tx.changes.Meta.DuePlaces(&head, event.MaxForgottenPlaces, func(n event.Ordinal) (stored.Placed, error) {
+		return tx.state.FindPlace(stored.Place{Thread: thread, Ordinal: n})
+	})
+	if due == 0 || err != nil {
+		return refuse(event.ErrStaleVerdict), err
+	}
+	stored.ForgetPlaces(tx.changes, thread, head, due)
+	tx.effects.Write(thread[:])
+	tx.effect(uint64(due), tx.changes.Meta.Forgetting.Cycle)
+	return event.Result{}, stored.ForgetInterrupts(tx.changes, thread, tx.state.Latest.Txn, tx.state.Overlays())
+}
+
+// nextEpoch returns the epoch of a run's next lease. The first one is above all epochs of forgotten runs.
+func nextEpoch(tx *transaction, r *stored.Run) event.Epoch {
+	if r.Epoch == 0 {
+		return event.Epoch(tx.changes.Meta.Forgetting.Cycle)*event.EpochsPerCycle + 1
+	}
+	return r.Epoch + 1
+}

@@ -1,0 +1,88 @@
+package state
+
+import (
+	"errors"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// Which ids can be forgotten, and what an id means afterwards. A run can name a run that is forgotten, and another run can have
+// that id by now. The caller must hold the state's lock.
+
+// Forgettable reports whether the id of a deleted run can go at the time now. The id stays while a fork reads the run, while
+// the run has an open child, and while a thread with the same id has runs.
+func Forgettable(s *State, id event.RunID, now event.Time) (stored.NameEntry, bool, error) {
+	n, err := s.FindName(id)
+	if errors.Is(err, event.ErrRunNotFound) {
+		return n, false, nil
+	}
+	if !n.Deleted || s.Active.Meta.ForgetsAt(n.DeletedAt) > now || s.Sources[n.SID] > 0 || s.OpenRuns.CountCalled(id) > 0 {
+		return n, false, err
+	}
+	t, err := s.FindThread(event.ThreadID(id))
+	return n, t.Live == 0 && err == nil, err
+}
+
+// MayBeCalledAgain reports whether a host can still repeat the call of a deleted child. Without the id, the child would run a
+// second time.
+func MayBeCalledAgain(s *State, id event.RunID, child stored.StreamID) (bool, error) {
+	if !event.IsCallThread(event.ThreadID(id)) {
+		return false, nil
+	}
+	thread := event.CallerThread(event.ThreadID(id))
+	callers, err := needs{s, s.LoadInterrupts, s.ClockLocked().TimeOfDay()}.unfinished(thread)
+	if err != nil {
+		return false, err
+	}
+	last, err := lastTurn(s, thread)
+	if last != nil && last.Failed() {
+		callers = append(callers, last)
+	}
+	for _, r := range callers {
+		if before, err := BeganBefore(s, r.Work(), child); before || err != nil {
+			return true, err
+		}
+	}
+	return false, err
+}
+
+// lastTurn returns the newest run of a thread that a host has seen, or nil if that run is deleted.
+func lastTurn(s *State, thread event.ThreadID) (*stored.Run, error) {
+	t, err := s.FindThread(thread)
+	for n := t.Next; n > t.First && t.Next-n <= mostBetween; n-- {
+		if r, err := findAt(s, thread, n-1); r == nil || !Unseen(r) && !r.Dispatch.Unheard() {
+			return r, err
+		}
+	}
+	return nil, err
+}
+
+// BeganBefore reports whether the first run of a work is older than another run. If it is forgotten, it counts as older.
+func BeganBefore(s *State, work event.RunID, other stored.StreamID) (bool, error) {
+	began, err := s.FindName(work)
+	if errors.Is(err, event.ErrRunNotFound) {
+		return hasForgotten(s), nil
+	}
+	return began.SID.Order() < other.Order(), err
+}
+
+// FindCaller returns the run that has called a child, or nil if it is deleted.
+func FindCaller(s *State, child *stored.Run) (*stored.Run, error) {
+	r, err := findNamed(s, child.Caller())
+	if r != nil && hasForgotten(s) && r.Thread != event.CallerThread(child.Thread) {
+		return nil, nil
+	}
+	return r, err
+}
+
+// findNamed returns a run that the state names, or nil if it is deleted or forgotten.
+func findNamed(s *State, id event.RunID) (*stored.Run, error) {
+	r, err := s.FindRun(id)
+	if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) {
+		return nil, nil
+	}
+	return r, err
+}
+
+func hasForgotten(s *State) bool { return s.Active.Meta.Forgetting.Cycle > 0 }

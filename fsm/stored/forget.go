@@ -1,0 +1,138 @@
+package stored
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// A deleted run leaves two tombstones: its name, and its place in its thread. With [event.Retention.ForgetAfterMs] they go.
+
+// forgetting is the part of [Meta] that a cluster has once it was told to forget.
+type forgetting struct {
+	Since event.Time // when that was last switched on
+	// Cycle tells a run or a thread from an earlier one with the same id: see [event.EpochsPerCycle].
+	Cycle      uint64
+	CycleBegan event.Time
+}
+
+// Never is the time at which something is forgotten if it must stay.
+const Never event.Time = math.MaxInt64
+
+// tombstoneTime returns the time for a new tombstone. It is 0 while the cluster does not forget, which saves its bytes.
+func (m *Meta) tombstoneTime() event.Time {
+	if m.Retention.ForgetAfterMs == nil {
+		return 0
+	}
+	return m.Now
+}
+
+// deletedBy returns a time at which the run of a tombstone was already deleted.
+func (m *Meta) deletedBy(tombstone event.Time) event.Time {
+	return cmp.Or(tombstone, m.Forgetting.Since)
+}
+
+// ForgetsAt returns when a tombstone with that time can go.
+func (m *Meta) ForgetsAt(tombstone event.Time) event.Time {
+	if m.Retention.ForgetAfterMs == nil || m.Retention.Suspended {
+		return Never
+	}
+	return m.deletedBy(tombstone) + event.Time(*m.Retention.ForgetAfterMs)
+}
+
+func (m *Meta) beginCycle() {
+	m.Forgetting.Cycle, m.Forgetting.CycleBegan = m.Forgetting.Cycle+1, m.Now
+}
+
+// DuePlaces returns how many places at the beginning of a thread can go at m.Now, and when that number can grow. It reads at
+// most that many. The last of the old places stays with its thread, because it tells a reader whether it has missed events.
+func (m *Meta) DuePlaces(t *ThreadHead, most int, read func(event.Ordinal) (Placed, error)) (due int, next event.Time, err error) {
+	for ; t.First+event.Ordinal(due) < t.Next; due++ {
+		if due == most {
+			return due - 1, m.Now, nil
+		}
+		p, err := read(t.First + event.Ordinal(due))
+		if next = Never; p.Gone() {
+			next = m.ForgetsAt(p.DeletedAt)
+		}
+		if next > m.Now || err != nil {
+			return max(0, due-1), next, err
+		}
+	}
+	if t.Interrupts > 0 { // a new thread with this id must not find them
+		due--
+	}
+	return due, Never, nil
+}
+
+// remove deletes a replicated key after all other writes of the overlay.
+func (o *Overlay) remove(key []byte) {
+	o.Grow(len(key))
+	o.removed[string(key)] = struct{}{}
+}
+
+// ForgetName frees the id of a deleted run.
+func ForgetName(o *Overlay, id event.RunID, n NameEntry) {
+	if o.Meta.deletedBy(n.DeletedAt) >= o.Meta.Forgetting.CycleBegan { // the run can have had epochs of this cycle
+		o.Meta.beginCycle()
+	}
+	o.SetName(id, NameEntry{})
+	o.countRunName(id, -1)
+	o.Grow(32)
+	o.ForgottenRuns = append(o.ForgottenRuns, n.SID)
+}
+
+// ForgetPlaces removes the first places of a thread, and with the last one its head.
+func ForgetPlaces(o *Overlay, thread Fingerprint, head ThreadHead, places int) {
+	for range places {
+		o.remove(placeKey(Place{thread, head.First}))
+		head.First++
+	}
+	if head.First == head.Next {
+		if head.Cycle == o.Meta.Forgetting.Cycle {
+			o.Meta.beginCycle()
+		}
+		o.countThreadName(thread, -1)
+		head = ThreadHead{}
+	}
+	if o.Heads[thread] == nil {
+		o.Grow(len(head.ID) + len(head.Metadata) + 64)
+		o.Heads[thread] = new(ThreadHead)
+	}
+	*o.Heads[thread] = head
+}
+
+// ForgetInterrupts removes the keys that the questions of a thread's deleted runs have left. It looks at txn and at the
+// overlays above it, which come the newest first.
+func ForgetInterrupts(o *Overlay, thread Fingerprint, txn *badger.Txn, overlays []*Overlay) error {
+	empty := make(map[Fingerprint]bool)
+	err := badgerdb.Scan(txn, append([]byte{keyInterrupt}, thread[:]...), func(key, value []byte) error {
+		empty[Fingerprint(key[17:])] = len(value) == 0
+		return nil
+	})
+	for n := len(overlays) - 1; n >= 0; n-- {
+		for id, i := range overlays[n].Interrupts[thread] {
+			empty[id] = i == nil
+		}
+	}
+	for id := range empty {
+		if key := (InterruptKey{thread, id}).bytes(); empty[id] {
+			o.remove(key)
+		}
+	}
+	return err
+}
+
+// forgotten removes forgotten keys, and marks the heads of forgotten runs for the sweep.
+func (w *Writer) forgotten(o *Overlay) {
+	for key := range o.removed {
+		w.del([]byte(key))
+	}
+	for _, s := range o.ForgottenRuns {
+		w.Put(LogKey(KeyForgotten, s), nil)
+	}
+}

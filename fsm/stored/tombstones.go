@@ -1,0 +1,101 @@
+package stored
+
+import (
+	"cmp"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// Tombstones reads what deleted runs have left in a view. One goroutine can use it, and must close it.
+type Tombstones struct {
+	txn            *badger.Txn
+	places         *badgerdb.Cursor
+	names, parents *badgerdb.Prefixes
+}
+
+// NewTombstones returns a reader of txn, which must be read-only.
+func NewTombstones(txn *badger.Txn) *Tombstones {
+	return &Tombstones{txn, badgerdb.NewCursor(txn, keyThreadHead), badgerdb.NewPrefixes(txn, KeyName), badgerdb.NewPrefixes(txn, KeyParent)}
+}
+
+// Close ends the use of t.
+func (t *Tombstones) Close() {
+	t.places.Close()
+	t.names.Close()
+	t.parents.Close()
+}
+
+// Time returns the log time of the view. The runs that it has were not deleted before.
+func (t *Tombstones) Time() (event.Time, error) {
+	mt, err := readMeta(t.txn)
+	return mt.Now, err
+}
+
+// EachName calls f with the names of runs, from a key on, or from the beginning if that is nil. It returns the key for which
+// f has returned false, the place after a key that has caused an error, or nil at the end.
+func (t *Tombstones) EachName(from []byte, f func(event.RunID, NameEntry) (bool, error)) (next []byte, err error) {
+	return t.each(KeyName, from, func(key, value []byte) (bool, error) {
+		n, err := DecodeName(value)
+		if err != nil {
+			return false, err
+		}
+		return f(event.RunID(key[1:]), n)
+	})
+}
+
+// EachThread is EachName for the heads of threads.
+func (t *Tombstones) EachThread(from []byte, f func(Fingerprint, *ThreadHead) (bool, error)) (next []byte, err error) {
+	return t.each(keyThreadHead, from, func(key, value []byte) (bool, error) {
+		head, err := decodeThread(value)
+		if err != nil {
+			return false, err
+		}
+		return f(Fingerprint(key[1:]), &head)
+	})
+}
+
+func (t *Tombstones) each(kind byte, from []byte, f func(key, value []byte) (bool, error)) (next []byte, err error) {
+	bounds := boundsOfKind(kind)
+	if from != nil {
+		bounds.from = from
+	}
+	bounds.each(t.txn, func(item *badger.Item) (more bool) {
+		var value []byte
+		if value, err = badgerdb.Sealed(t.txn, item); err == nil {
+			value, err = badgerdb.Unseal(item.Key(), value)
+		}
+		if err == nil {
+			more, err = f(item.Key(), value)
+		}
+		switch {
+		case err != nil:
+			next = append(item.KeyCopy(nil), 0)
+		case !more:
+			next = item.KeyCopy(nil)
+		}
+		return next == nil
+	})
+	return next, err
+}
+
+// Place is [GetPlace]. It costs less if the places come in order.
+func (t *Tombstones) Place(at Place) (Placed, error) {
+	value, found, err := t.places.LookUp(placeKey(at))
+	if !found {
+		p, missing := GetPlace(t.txn, at)
+		return p, cmp.Or(err, missing)
+	}
+	return decodePlaced(value)
+}
+
+// HasDescendant reports whether a run has this id as its parent, or whether the id of a child begins with it.
+func (t *Tombstones) HasDescendant(id event.RunID) (found bool) {
+	note := func(*badger.Item) bool { found = true; return false }
+	parent := FingerprintOf(id)
+	t.parents.EachKey(append([]byte{KeyParent}, parent[:]...), note)
+	t.names.EachKey(NameKey(id+"/"), note)
+	return found
+}
