@@ -37,7 +37,7 @@ func (f *functions) change(apply func()) {
 const lookEvery = 500 * time.Millisecond
 
 // awaitFunctions keeps a cancelled run while its functions run, if its end would let other work begin. The cluster ends the
-// run when the time of the cancel is over. A host that must stop does not wait.
+// run when the time of the cancel is over. A host that must stop does not wait. One that cannot read the run does.
 func (x *execution) awaitFunctions() {
 	ctx, cancel := context.WithCancel(x.host)
 	defer cancel()
@@ -51,7 +51,7 @@ func (x *execution) awaitFunctions() {
 	})
 	for ctx.Err() == nil {
 		run, err := x.handle.Client().Run(ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
-		if err != nil || !run.CancelWaits {
+		if !run.CancelWaits && !isTransient(err) {
 			return
 		}
 		_ = sleep.For(ctx, lookEvery) // the loop looks at ctx

@@ -161,12 +161,12 @@ export class Hold {
 
   /**
    * awaitFunctions keeps a cancelled run while its functions run, if its end would let other work begin. The cluster ends the run
-   * when the time of the cancel is over. A host that gives the run up does not wait.
+   * when the time of the cancel is over. A host that gives the run up does not wait. One that cannot read the run does.
    * @param {Promise<unknown>} returned
    */
   async awaitFunctions(returned) {
     const { signal } = this.#mayEnd, end = () => this.#mayEnd.abort();
-    const waits = () => readRun(this.#nodes, this.runId, { signal, patienceMs: Math.max(this.leaseMs, 5000) }).then((run) => run.cancelWaits, () => false);
+    const waits = () => readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity }).then((run) => run.cancelWaits, () => false);
     returned.then(end, end);
     this.awaitsFunctions = true;
     await this.#storeLast(); // the cluster may end the run before this host does

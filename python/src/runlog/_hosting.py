@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import math
 import time
 from contextvars import copy_context
 from dataclasses import dataclass, field
@@ -282,7 +283,7 @@ class Hosting:
     async def _while_cancel_waits(self) -> None:
         """The cluster ends the run when the time of the cancel is over."""
         with contextlib.suppress(RunlogError):
-            while (await self._nodes.read(run_path(self._hold.run_id))).get("cancelWaits"):
+            while (await self._nodes.read(run_path(self._hold.run_id), patience=math.inf)).get("cancelWaits"):
                 await asyncio.sleep(_LOOK_TIME)
 
     async def _give_back(self, reason: RunlogError) -> bool:
