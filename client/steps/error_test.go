@@ -168,3 +168,15 @@ func TestRetryAfterACompensationNeedsForce(t *testing.T) {
 		s.wantLines(s.records(), `{"begin":"ship#1"}`, `{"step":"ship#1","value":null}`)
 	})
 }
+
+func TestErrorKeeps100000Characters(t *testing.T) {
+	onStage(t, func(s *stage) {
+		s.host(nil, func(ctx context.Context) error {
+			_, err := steps.Do(ctx, "work", returning(0, errors.New(strings.Repeat("€", 100_001))))
+			if n := strings.Count(err.Error(), "€"); n != 100_000 {
+				s.Errorf("the error has %d characters", n)
+			}
+			return nil
+		})
+	})
+}

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxErrorBytes limits the stored text of a step's error, so that its record always fits into an append.
-	maxErrorBytes = 100_000
+	// maxErrorChars limits the stored text of a step's error, so that its record always fits into an append.
+	maxErrorChars = 100_000
 	// maxFailureBytes limits a stack, and each text of a cause or of an agent's failure.
 	maxFailureBytes = 32 << 10
 	// maxBy limits the steps that a record names as the reason for a failure.
@@ -19,10 +19,9 @@ const (
 )
 
 func clipped(text string) string {
-	return strings.ToValidUTF8(clip(validText(text), maxFailureBytes), "")
+	text = validText(text)
+	return strings.ToValidUTF8(text[:min(len(text), maxFailureBytes)], "")
 }
-
-func clip(text string, limit int) string { return text[:min(len(text), limit)] }
 
 // failure is all that records keep of an error.
 type failure struct {
@@ -38,7 +37,7 @@ type failure struct {
 func failureOf(err error) (f failure) {
 	broken := isolated(func() error {
 		tree := treeOf(err)
-		f = failure{err: err, text: validText(clip(err.Error(), maxErrorBytes)), stack: stackOf(tree), own: causeOf(tree)}
+		f = failure{err: err, text: validText(fmt.Sprintf("%.*s", maxErrorChars, err.Error())), stack: stackOf(tree), own: causeOf(tree)}
 		for _, e := range tree {
 			if failed, ok := e.(*Error); ok && len(f.by) < maxBy && !slices.Contains(f.by, failed.Step) {
 				if f.by = append(f.by, failed.Step); f.inner == nil {

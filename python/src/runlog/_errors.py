@@ -7,6 +7,8 @@ STEP_TIMEOUT = "step_timeout"
 RUN_TIMEOUT = "run_timeout"
 RESULT_NOT_STORED = "result_not_stored"
 
+_MAX_CHARACTERS = 100_000  # of the text of an error, so that its record always fits into an append
+
 
 class RunlogError(Exception):
     """A request that runlog or this package rejected.
@@ -72,7 +74,7 @@ def original_of(error: BaseException) -> BaseException:
 def describe(error: BaseException) -> str:
     """Returns the text that the log keeps of an exception."""
     error = original_of(error)
-    return f"{type(error).__name__}: {message_of(error)}"[:10_000]
+    return f"{type(error).__name__}: {message_of(error)}"[:_MAX_CHARACTERS]
 
 
 def message_of(error: BaseException) -> str:

@@ -18,7 +18,7 @@ from ._classes import class_name, loaded_class
 MAX_TEXT_BYTES = 32 << 10
 
 _MAX_VALUE_BYTES = 2000  # of the `args`, and of each attribute
-_MAX_ATTRIBUTES = 20
+_MAX_ATTRIBUTES = 32
 _MAX_EXCEPTIONS = 10  # in a group and the groups inside it
 _GROUP_MODULES = ("builtins", "exceptiongroup")
 
