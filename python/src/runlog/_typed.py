@@ -1,10 +1,9 @@
 """Agents whose input and result have types."""
 
-from contextlib import nullcontext, suppress
 from typing import Any, Generic, TypeVar, overload
 
 from ._events import Json
-from ._values._annotations import Mismatch, from_json
+from ._values._annotations import from_json
 from ._values._arrival import check_arrival
 from ._values._shapes import to_json
 
@@ -74,17 +73,16 @@ def written_input(input: Any, agent: AnyAgent | None) -> Any:
         return input
     if not isinstance(data := to_json(input), dict):
         raise TypeError(f"the input of {agent.name} must have members, but it is a {type(input).__name__}")
-    with suppress(Mismatch) if data.get("resume") else nullcontext():  # an answer to a question need not be complete
-        check_arrival(input, data, agent._input, f"the input of {agent.name}")
+    is_answer = bool(data.get("resume"))  # it need not be complete
+    check_arrival(input, data, agent._input, f"the input of {agent.name}", must_fit=not is_answer)
     return data
 
 
 def written_result(result: Any, agent: AnyAgent | None) -> Any:
     """Returns the JSON of a result. It refuses one that would arrive as another value."""
     data = to_json(result)
-    if isinstance(agent, TypedAgent):
-        with suppress(Mismatch):  # whoever reads it with this type gets the error
-            check_arrival(result, data, agent._result, f"the result of {agent.name}")
+    if isinstance(agent, TypedAgent):  # if it does not fit, whoever reads it with this type gets the error
+        check_arrival(result, data, agent._result, f"the result of {agent.name}", must_fit=False)
     return data
 
 

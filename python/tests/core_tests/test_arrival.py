@@ -1,6 +1,7 @@
 """A value of a step or of a TypedAgent arrives equal and with its annotated class, or not at all."""
 
 import json
+import time
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, make_dataclass
@@ -14,6 +15,7 @@ import pytest
 import runlog
 from runlog._typed import read_input, read_returned, written_input, written_result
 from runlog._values._results import Results
+from runlog._warnings import _warned
 from stage import Stage
 
 
@@ -56,6 +58,31 @@ class Stock(dict[str, int]):
     pass
 
 
+class Page(dict[str, int]):
+    def __init__(self) -> None:
+        self.key = "made-up"
+
+
+class SlimPage(dict[str, int]):
+    __slots__ = ("key",)
+
+    def __init__(self) -> None:
+        self.key = "made-up"
+
+
+class Session(pydantic.BaseModel):
+    login: Login = pydantic.Field(alias="userLogin")
+
+
+class Order(pydantic.BaseModel):
+    number: int
+
+    @pydantic.model_validator(mode="before")
+    @classmethod
+    def only_number(cls, data: Any) -> Any:
+        return {"number": data["number"]}
+
+
 DAY = date(2030, 1, 2)
 TWICE = datetime(2030, 10, 27, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"))  # it equals no time of another zone
 SUBCLASSES = [
@@ -78,6 +105,7 @@ def agent_for(annotation: Any) -> Any:
         (Login(token="made-up"), Login),
         ({"a": [Login(token="made-up")]}, dict[str, list[Login]]),
         (Login(token="made-up"), dict),
+        ({"userLogin": Login(token="made-up")}, Session),
         (Price(cents=2), Price),
         (Payment(note="urgent"), Payment),
         (Transfer(), Payment),
@@ -125,6 +153,53 @@ def test_a_step_keeps_a_subclass(value: Any, annotation: Any, exact: bool) -> No
     text, shape = Results(work, exact=exact).write(value)
     got = Results(work, exact=exact).read("work", json.loads(text), json.loads(json.dumps(shape)))
     assert (type(got), repr(got)) == (type(value), repr(value))
+
+
+@pytest.mark.parametrize("exact", [False, True])
+@pytest.mark.parametrize(
+    ("value", "arrived", "warning"),
+    [
+        (Page(), {}, "Page"),
+        (SlimPage(), {}, "SlimPage"),
+        (Payment(note="made-up"), Payment(), "Payment.note"),
+        (Payment(), Payment(), ""),
+    ],
+)
+def test_a_step_warns_of_what_it_leaves_out(
+    value: Any, arrived: Any, warning: str, exact: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    def work() -> type(value): ...
+
+    _warned.clear()
+    text, shape = Results(work, exact=exact).write(value)
+    got = Results(work, exact=exact).read("work", json.loads(text), shape)
+    assert (type(got), got) == (type(arrived), arrived)
+    assert warning in caplog.text if warning else not caplog.text
+    assert "made-up" not in f"{text}{shape}{caplog.text}"
+
+
+def test_a_step_gives_the_base_of_a_class_that_needs_its_constructor() -> None:
+    def work() -> time.struct_time: ...
+
+    text, shape = Results(work).write(time.gmtime(0))
+    assert Results(work).read("work", json.loads(text), shape) == list(time.gmtime(0))
+
+
+def test_a_step_ignores_an_alias_that_cannot_be_read() -> None:
+    class TypeAliasType:  # Python 3.10 has no `type` statement
+        @property
+        def __value__(self) -> Any:
+            raise NameError("Day")
+
+    def work() -> list[TypeAliasType()]: ...
+
+    text, shape = Results(work).write([DAY])
+    assert Results(work).read("work", json.loads(text), shape) == [DAY]
+
+
+def test_an_answer_need_not_pass_the_validators() -> None:
+    answer = {"resume": [{"interruptId": "ok", "status": "resolved"}]}
+    assert written_input(answer, runlog.TypedAgent("it", Order, dict)) == answer
 
 
 async def test_a_result_that_would_change_fails_its_run(stage: Stage) -> None:

@@ -34,9 +34,11 @@ def from_json(data: Any, annotation: Any, place: str, arguments: Arguments | Non
 
 def classes_in(annotation: Any) -> list[type]:
     """Returns the classes that an annotation names, without those in their fields."""
-    found = [_unwrapped(annotation, {})]
-    for one in found:
-        found += [inner for arg in get_args(one) if (inner := _unwrapped(arg, {})) not in found]
+    found = []
+    with suppress(NameError):  # a `type` statement can name something that only type checkers import
+        found.append(_unwrapped(annotation, {}))
+        for one in found:
+            found += [inner for arg in get_args(one) if (inner := _unwrapped(arg, {})) not in found]
     return [cls for one in found if isinstance(cls := get_origin(one) or one, type) and one not in (Any, object)]
 
 

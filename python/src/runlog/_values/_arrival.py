@@ -11,9 +11,15 @@ from ._shapes import to_json
 _ITEMS = (list, tuple, set, frozenset)
 
 
-def check_arrival(value: Any, data: Any, annotation: Any, place: str) -> None:
-    """Raises Mismatch if the JSON of a value does not fit an annotation, and TypeError if it becomes another value."""
-    _compare(value, from_json(data, annotation, place), classes_in(annotation), place)
+def check_arrival(value: Any, data: Any, annotation: Any, place: str, *, must_fit: bool) -> None:
+    """Raises TypeError if the JSON of a value becomes another value. With `must_fit`, it must also be readable."""
+    try:
+        got = from_json(data, annotation, place)
+    except Exception:  # a validator can raise anything
+        if must_fit:
+            raise
+    else:
+        _compare(value, got, classes_in(annotation), place)
 
 
 def _compare(sent: Any, got: Any, named: list[type], place: str) -> None:
@@ -43,7 +49,10 @@ def _compare_members(sent: Any, got: Any, named: list[type], place: str) -> None
     owners = [cls for cls in named if hasattr(cls, "__required_keys__")] if isinstance(got, dict) else [type(got)]
     fields = {name: field for cls in owners for name, field in field_annotations(cls).items()}
     is_for_constructor = isinstance(sent, Mapping) and not isinstance(got, Mapping)
-    for name, part in (_members_of(sent) or {}).items():
+    model_fields = type(got).model_fields if is_for_constructor and is_model(type(got)) else {}
+    aliases = {field.alias: name for name, field in model_fields.items()}
+    for key, part in (_members_of(sent) or {}).items():
+        name = aliases.get(key, key)
         if is_for_constructor and (name not in arrived or not _has_objects(part)):
             continue  # the class may rename, drop or change it, because it sees it for the first time
         if name not in arrived:

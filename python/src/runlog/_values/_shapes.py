@@ -16,11 +16,17 @@ from zoneinfo import ZoneInfo
 
 from .._events import Json, as_text, to_text
 from .._records._classes import class_name, loaded_class
+from .._warnings import warn_once
 from ._scalars import SCALARS_BY_NAME, is_model, scalar_of
 
 _BUILT_IN = {cls.__name__: cls for cls in (tuple, set, frozenset)}
 _BASES = (OrderedDict, dict, list, set, frozenset, tuple, str, bool, int, float)
 _COMMON_SUBCLASSES = (Counter, OrderedDict, defaultdict)
+_BASE_ONLY = (
+    "a step returns a %s, but the agent gets its built-in base class without the attributes. To keep them, return a "
+    "dataclass"
+)
+_EXCLUDED = "the result of a step has a value in the excluded field %s.%s. It is not stored, so the agent lacks it"
 
 FACTORIES = {cls.__name__: cls for cls in (*_BASES, Counter)}
 """What the defaultdict of another host can call for a missing key."""
@@ -92,7 +98,8 @@ class Shapes:
         cls = type(value)
         if cls not in _COMMON_SUBCLASSES and (cls in _BASES or not self._is_annotated(cls)):
             return {}
-        if getattr(value, "__dict__", None):  # it would be broken without its attributes
+        if not _is_only_its_base(value):
+            warn_once(_BASE_ONLY, cls.__name__)
             return {}
         self.subclasses.add(cls)
         if cls is defaultdict and value.default_factory in FACTORIES.values():
@@ -131,6 +138,9 @@ class Shapes:
 
     def _split_model(self, model: Any) -> tuple[Any, Json]:
         cls = type(model)
+        for name, field in cls.model_fields.items():
+            if field.exclude and name in model.model_fields_set:
+                warn_once(_EXCLUDED, cls.__name__, name)
         fields = [name for name, field in cls.model_fields.items() if not field.exclude and name in vars(model)]
         try:
             data, shape = self._split_dict({name: vars(model)[name] for name in fields} | (model.model_extra or {}))
@@ -184,6 +194,17 @@ def member_of(cls: type[enum.Enum], data: Any) -> enum.Enum:
         if to_json(member) == data:
             return member
     return cls(data)  # a combination of flags
+
+
+def _is_only_its_base(value: Any) -> bool:
+    """Returns whether `_subclass_instance` can make a value. Attributes are not stored: they can have an API key."""
+    if getattr(value, "__dict__", None) or any(vars(cls).get("__slots__") for cls in type(value).__mro__):
+        return False
+    try:
+        _subclass_instance(type(value), value)
+    except TypeError:  # a class in C, such as time.struct_time, needs its own constructor
+        return False
+    return True
 
 
 def _subclass_instance(cls: type, data: Any) -> Any:
