@@ -24,7 +24,7 @@ func TestListings(t *testing.T) {
 			ids = append(ids, id)
 			m.do(t, event.CreateRun{Run: id, Thread: event.ThreadID(pick("t", "tu", "u", "ab", string(id))), Parent: event.RunID(pick("", "p", "q")),
 				Holder: event.HolderID(pick("", "h", "g")), LeaseMs: 1500, Started: ptr(ev(t, started))})
-			switch r, _ := m.Run(ctxOf(t), id); pick("", "end", "fail", "lapse", "release", "flush", "delete") {
+			switch r, _ := m.Run(ctxOf(t), id); pick("", "end", "fail", "lapse", "release", "flush", "index", "delete") {
 			case "end":
 				a := batch(t, id, finished)
 				a.Epoch = epochOf(&r)
@@ -37,8 +37,16 @@ func TestListings(t *testing.T) {
 				m.do(t, event.ReleaseLease{Run: id, Epoch: r.Epoch})
 			case "flush":
 				m.flushNow(t)
-				m.settle() // it builds the index of thread ids
-				m.state.RenewView()
+			case "index":
+				m.flushNow(t)
+				err := m.state.Tasks.Await(ctxOf(t), m.state.Store, func() error {
+					defer m.state.RenewView()
+					_, err := m.state.Store.IndexThreads(1000)
+					return err
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
 			case "delete":
 				m.do(t, event.DeleteRun{Run: rapid.SampledFrom(ids).Draw(t, "doomed")})
 			}

@@ -98,6 +98,7 @@ func (m *threadModel) delete(r *threadModelRun) bool {
 		}
 	}
 	r.deleted = true
+	m.tell(event.ChangeDeleted, r)
 	return true
 }
 

@@ -55,6 +55,24 @@ func TestOldReadersAfterARestore(t *testing.T) {
 	}
 }
 
+func TestWatchContinuesAtAnOffset(t *testing.T) {
+	t.Parallel()
+	g := prepareGroup(t, t.TempDir(), 1)
+	g.Start()
+	appendOne(t, g.Client, "a", 0, `{"type":"RUN_STARTED","threadId":"ana/chat"}`)
+	appendOne(t, g.Client, "b", 0, `{"type":"RUN_STARTED","threadId":"ben/chat"}`)
+	if _, err := g.Client.PatchRun(t.Context(), "a", []byte(`{"score":1}`)); err != nil {
+		t.Fatal(err)
+	}
+	appendOne(t, g.Client, "a", 1, `{"type":"RUN_FINISHED"}`)
+	for edits, want := range map[string]string{"--edits": `{"offset":2,"change":"updated"`, "--edits=false": `{"offset":3,"change":"ended"`} {
+		upTo := follow(t, localnode.Binary(t), "runs", "--watch", "--from", "1", "--thread-prefix", "ana/", edits, "-o", "json", "--server", g.Servers())
+		if got := upTo("ended"); !strings.HasPrefix(got, want) {
+			t.Errorf("%s:\n%s", edits, got)
+		}
+	}
+}
+
 // follow starts a command. upTo returns its further output, up to the line with a text.
 func follow(t *testing.T, binary string, args ...string) (upTo func(string) string) {
 	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
