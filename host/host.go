@@ -26,9 +26,10 @@ type Host struct {
 	reviver  reviver
 	handler  http.Handler
 	claims   claims
-	working  atomic.Int64 // number of running turns
-	needed   atomic.Int64 // the same without the stuck turns: nobody waits for their results
-	stopping atomic.Bool  // true: nothing new begins
+	working  atomic.Int64  // number of running turns
+	needed   atomic.Int64  // the same without the stuck turns: nobody waits for their results
+	stopping atomic.Bool   // true: nothing new begins
+	cycle    atomic.Uint64 // of the last new run: see [event.EpochsPerCycle]
 
 	spawning sync.Mutex // held while a task is added
 	tasks    sync.WaitGroup

@@ -50,8 +50,9 @@ func (k sessionKey) open(sealed []byte, r *record) error {
 	return json.Unmarshal(raw, r)
 }
 
-// sign returns the signature of a run. The id is enough: no id is used twice, and the input that carries the
-// signature never changes.
+// sign returns the signature of a run. The id is enough, because the input that carries the signature never changes.
+// It also fits a new run with a forgotten id. But [Host.accept] passes over a run without a lease, and a client that can
+// get a lease can read the key, too.
 func (k sessionKey) sign(run event.RunID) string {
 	mac := hmac.New(sha256.New, k.derive("run"))
 	mac.Write([]byte(run))

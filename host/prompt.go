@@ -155,6 +155,7 @@ func (h *Host) start(n client.NewRun, what task) (joined bool, err error) {
 		h.spawn(func() { h.resume(one, handle) })
 		return true, nil
 	}
+	h.cycle.Store(uint64(handle.Epoch() / event.EpochsPerCycle))
 	run := h.hold(one, handle, in)
 	run.marked = marked
 	h.claims.had(one, run)
@@ -163,14 +164,14 @@ func (h *Host) start(n client.NewRun, what task) (joined bool, err error) {
 }
 
 // markEarly writes the mark of a new run directly after its creation, if the agent is ready for the run. Then
-// the log writes both together. If the append arrives before the creation, it is rejected, and the mark is
-// written later.
+// the log writes both together. If the append arrives before the creation or has the wrong epoch, it is
+// rejected, and the mark is written later.
 func (h *Host) markEarly(n client.NewRun, what task) <-chan error {
 	if s := h.sessions.get(n.ThreadID); !what.orderly || what.record.NeedsHistory || len(s.idle) == 0 || !s.knows(h.agent.running(), *what.record, h.cfg.Name) {
 		return nil
 	}
 	marked := make(chan error, 1)
-	first := event.Epoch(1)
+	first := event.Epoch(h.cycle.Load())*event.EpochsPerCycle + 1
 	h.spawn(func() {
 		time.Sleep(headStart)
 		_, err := h.cfg.Client.Append(h.ctx, event.Batch{

@@ -238,7 +238,7 @@ func (h *Host) resume(one *claim, handle *client.Handle) {
 		err = h.mayAnswer(run) // a client can also take the id that the next prompt will have
 	}
 	unprompted := isUnprompted(run) && !far.input.Answers()
-	if err == nil && !unprompted && !(far.handed && (h.cfg.Interrupted == Fail || run.Epoch >= maxEpochs)) {
+	if err == nil && !unprompted && !(far.handed && (h.cfg.Interrupted == Fail || run.Epoch.Leases() >= maxEpochs)) {
 		h.log.Info("a run is continued", "run", run.RunID, "epoch", run.Epoch, "interrupted", far.handed)
 		h.begin(held, task{handed: far.handed})
 		return
