@@ -3,6 +3,8 @@ package gateway
 import (
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/event"
 )
 
 // An answer that the client has already is not sent again, no matter which encoding the client got.
@@ -29,4 +31,31 @@ func TestHeldAnswersAreNotSentAgain(t *testing.T) {
 		}
 		h.must(200, "GET", path, "", "If-None-Match", `"another"`)
 	}
+}
+
+// The ETags of a run do not fit a later run with its id and its length, even if the cluster no longer forgets.
+func TestETagsOfAForgottenRun(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const stream = "/v1/stream/runs/r"
+	h.run("r", custom(1), finished())
+	tags := map[string]string{}
+	for _, path := range []string{"/v1/runs/r/transcript", stream} {
+		tags[path] = h.must(200, "GET", path, "").header.Get("ETag")
+	}
+	for _, c := range []event.Command{
+		event.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}}, event.DeleteRun{Run: "r"}, event.ForgetRun{Run: "r"}, event.SetRetention{},
+	} {
+		h.node.commit(c)
+	}
+	h.run("r", custom(2), finished())
+	for path, tag := range tags {
+		if r := h.get(path, "If-None-Match", tag); r.status != 200 {
+			t.Errorf("%s: %s", path, r)
+		}
+	}
+	h.problem(412, "precondition_failed", "DELETE", stream, "", "If-Match", tags[stream])
+	tag := h.get(stream).header.Get("ETag")
+	h.must(204, "DELETE", stream, "", "If-Match", tag)
+	h.problem(410, "run_deleted", "DELETE", stream, "", "If-Match", tag)
 }

@@ -56,10 +56,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 			Cluster: cfg.Cluster, Archive: cfg.Archive, State: state, Log: log, Checker: cfg.Access, Keys: cfg.Keys,
 			Rules: cfg.Claims, Metrics: cfg.Registry, Drain: live.Drain, Logger: cfg.Logger,
 		},
-		&runs.API{
-			Reader: cfg.Reader, Summaries: cfg.Finder, State: state, Log: log, Leases: clock, Folds: folds, Live: live, MinLease: cfg.MinLease,
-			Retention: cfg.Cluster.Retention,
-		},
+		&runs.API{Reader: cfg.Reader, Summaries: cfg.Finder, State: state, Log: log, Leases: clock, Folds: folds, Live: live, MinLease: cfg.MinLease},
 		&agents.API{Reader: cfg.Reader, State: state, Log: log},
 		tails,
 		appends.New(&appends.Config{

@@ -28,7 +28,6 @@ type API struct {
 	Folds     *flow.Folds
 	Live      *flow.Live
 	MinLease  time.Duration // the shortest lease that clients can request
-	Retention func() event.Retention
 }
 
 // Reader is the part of a node's own state that has runs and their projections.

@@ -125,7 +125,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 		if err != nil {
 			return err
 		}
-		etag := projectionETag(kind, offset, part, generationOf(&run, api.Retention()))
+		etag := projectionETag(&run, kind, offset, part)
 		if held, ok := request.HeldETag(c.Request.Header, etag); ok && part.scope == event.ScopeRun {
 			setETag(c, held)
 			c.Writer.WriteHeader(http.StatusNotModified)
@@ -241,14 +241,7 @@ func (api *API) foldAt(c *gin.Context, id event.RunID, at *event.Offset) (event.
 // clients do not keep the old one.
 const foldVersion = "3"
 
-func projectionETag(kind projection.Kind, offset event.Offset, part extract, generation string) string {
-	return `"` + foldVersion + "-" + kind.String() + "-" + offset.String() + part.suffix() + generation + `"`
-}
-
-// generationOf returns what tells a run from an earlier one with the same id, if the cluster forgets ids.
-func generationOf(run *event.Run, r event.Retention) string {
-	if r.ForgetAfterMs == nil {
-		return ""
-	}
-	return "-" + strconv.FormatInt(int64(run.StartedAt), 36)
+// projectionETag contains the run's start, because another run can get its id after a restore or when the id is forgotten.
+func projectionETag(run *event.Run, kind projection.Kind, offset event.Offset, part extract) string {
+	return `"` + foldVersion + "-" + kind.String() + "-" + offset.String() + part.suffix() + "-" + strconv.FormatInt(int64(run.StartedAt), 36) + `"`
 }

@@ -1,7 +1,9 @@
 package streams
 
 import (
+	"net/http"
 	"regexp"
+	"slices"
 
 	"github.com/gin-gonic/gin"
 
@@ -42,12 +44,33 @@ func setCondition(c *gin.Context, s stream) (err error) {
 		condition, err = request.ReadCondition(c.Request.Header, versionOf)
 		condition.Stream = s.name
 	case runStream:
-		condition, err = request.ReadCondition(c.Request.Header, func(etag string) (event.StreamVersion, bool) {
-			v, ok := versionOf(etag)
-			return event.StreamVersion{Tail: v.Tail, Closed: v.Closed}, ok && v.Generation == s.generation()
-		})
+		condition, err = conditionOfRun(c.Request, s)
 		condition.Run = s.id
 	}
 	request.SetCondition(c, condition)
 	return err
+}
+
+// conditionOfRun compares the generations of ETags, and leaves the rest to Apply. No other run can get the id in between,
+// because a deleted run keeps it for more than a day.
+func conditionOfRun(r *http.Request, s runStream) (event.Condition, error) {
+	c, err := request.ReadCondition(r.Header, versionOf)
+	if err != nil || c.Versions == nil {
+		return c, err
+	}
+	if err := s.replica.Freshen(r.Context()); err != nil {
+		return c, err
+	}
+	run, err := s.runs.RunHead(r.Context(), s.id)
+	if err != nil {
+		return c, err
+	}
+	c.Versions = slices.DeleteFunc(c.Versions, func(v event.StreamVersion) bool { return v.Generation != generationOf(&run) })
+	if len(c.Versions) == 0 {
+		return c, event.ErrPreconditionFailed
+	}
+	for i := range c.Versions {
+		c.Versions[i].Generation = ""
+	}
+	return c, nil
 }

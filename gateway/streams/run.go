@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,6 +37,8 @@ type runStream struct {
 	out http.Header // headers of the answer for which the protocol has no field
 	// records: the path is that of TanStack AI's adapter, which reads only records.
 	records bool
+	// generation is what head has found. It holds for the whole request, because a read ends when its run is deleted.
+	generation *event.Generation
 }
 
 // runStreams gives access to all runs as streams.
@@ -245,14 +248,14 @@ func (s runStream) delete(ctx context.Context, h http.Header) (uint64, error) {
 // closed.
 func (s runStream) view(run *event.Run) event.Stream {
 	return event.Stream{
-		Name: event.StreamName(runPrefix + string(s.id)), Generation: s.generation(), ContentType: event.JSONContentType,
+		Name: event.StreamName(runPrefix + string(s.id)), Generation: generationOf(run), ContentType: event.JSONContentType,
 		Tail: run.Tail, Closed: run.Ended,
 	}
 }
 
-// generation is always the same, because a run's id is never used twice.
-func (s runStream) generation() event.Generation {
-	return event.Generation("run:" + url.PathEscape(string(s.id)))
+// generationOf contains the run's start, because another run can get its id after a restore or when the id is forgotten.
+func generationOf(run *event.Run) event.Generation {
+	return event.Generation("run:" + url.PathEscape(string(run.RunID)) + ":" + strconv.FormatInt(int64(run.StartedAt), 36))
 }
 
 func (s runStream) head(ctx context.Context) (event.Stream, error) {
@@ -263,12 +266,14 @@ func (s runStream) head(ctx context.Context) (event.Stream, error) {
 	if run.Epoch > 0 {
 		s.out["Run-Epoch"] = []string{fmt.Sprint(run.Epoch)}
 	}
-	return s.view(&run), nil
+	v := s.view(&run)
+	*s.generation = v.Generation
+	return v, nil
 }
 
 func (s runStream) read(ctx context.Context, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error) {
 	p, err := s.messages.RunMessages(ctx, s.id, from, maxMessages, maxBytes)
-	return event.StreamPage{Messages: p.Records, Tail: p.Tail, Closed: p.Ended, Generation: s.generation()}, err
+	return event.StreamPage{Messages: p.Records, Tail: p.Tail, Closed: p.Ended, Generation: *s.generation}, err
 }
 
 func (s runStream) touch(context.Context, *event.Stream) error { return nil }

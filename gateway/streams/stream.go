@@ -121,7 +121,7 @@ type streams struct {
 // find returns the stream of that name.
 func (l *streams) find(name event.StreamName) (stream, error) {
 	if id, ok := strings.CutPrefix(string(name), runPrefix); ok && l.runs != nil {
-		return runStream{runStreams: l.runs, id: event.RunID(id)}, nil
+		return runStream{runStreams: l.runs, id: event.RunID(id), generation: new(event.Generation)}, nil
 	}
 	if name == changesName && l.changes != nil {
 		return changesStream{*l.changes}, nil
