@@ -150,6 +150,12 @@ export async function startCluster({ secure = false, archive = false, single = f
         if (leader) return Number(leader.slice(1));
       }
     }),
+    /** Starts all nodes again. @param {string[]} otherFlags */
+    async restart(otherFlags) {
+      await Promise.all(nodes.map((node) => node.stop()));
+      flags = otherFlags;
+      nodes = startNodes();
+    },
     /** Replaces the data of all nodes, and starts them again. @param {string} backup a file in `dir` */
     async restore(backup) {
       await Promise.all(nodes.map((node) => node.stop()));
