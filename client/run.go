@@ -163,7 +163,7 @@ func (c *Client) patchRun(ctx context.Context, id event.RunID, members any) (eve
 	return run, nil
 }
 
-// DeleteRun deletes an ended run. Its id can never be used again. Refusals: [event.ErrRunActive],
+// DeleteRun deletes an ended run. Its id stays in use until it is forgotten. Refusals: [event.ErrRunActive],
 // [event.ErrRunNotFound], [event.ErrRunDeleted].
 func (c *Client) DeleteRun(ctx context.Context, id event.RunID) error {
 	_, err := c.do(ctx, &call{method: http.MethodDelete, path: runPath(id, ""), repeatable: true})

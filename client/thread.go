@@ -172,7 +172,7 @@ func (c *threads) PatchThread(ctx context.Context, id event.ThreadID, metadata j
 	return got.Metadata, nil
 }
 
-// DeleteThread deletes all runs of a thread. Their ids can never be used again. While one of the runs is open,
+// DeleteThread deletes all runs of a thread. Their ids stay in use until they are forgotten. While one of the runs is open,
 // the error is [event.ErrRunActive]. It is no error if the thread is unknown.
 func (c *threads) DeleteThread(ctx context.Context, id event.ThreadID) error {
 	if _, err := c.do(ctx, &call{method: http.MethodDelete, path: threadPath(id, ""), repeatable: true}); err != nil {
