@@ -559,7 +559,7 @@ export interface AskOptions<Name = string> {
   limit?: { key: string; max: number };
   /** The run fails with `run_timeout` this long after its first host has got it. Sleeps count. At most 400 days. It needs a cluster with level 10. */
   timeoutMs?: number;
-  /** How long the run is kept after its end, or -1 for ever. By default, the retention of the cluster applies. */
+  /** How long the run is kept after its end. `Infinity` or -1 is for ever. By default, the retention of the cluster applies. */
   retainMs?: number;
   parentRunId?: string;
   /** The run follows no other run of its thread. */
@@ -949,7 +949,7 @@ export declare class Runlog {
   unschedule(id: string, options?: { signal?: AbortSignal }): Promise<void>;
   /**
    * Merges members into the metadata of a run, also after its end. `null` removes a member. `retainMs` is how long the run is kept
-   * after its end: -1 is for ever, and `null` leaves it to the cluster's retention.
+   * after its end: `Infinity` or -1 is for ever, and `null` leaves it to the cluster's retention.
    */
   patchRun(runId: string, patch: { metadata?: Record<string, any>; retainMs?: number | null; signal?: AbortSignal }): Promise<RunDetails>;
   /** Merges members into the metadata of a thread, and returns all of it. `null` removes a member. */

@@ -136,7 +136,7 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
 
   assert.equal((await log.patchRun(old, { metadata: { score: 1 }, retainMs: -1 })).retainMs, -1);
   assert.equal((await log.patchRun(old, { retainMs: null })).retainMs, undefined);
-  await assert.rejects(log.patchRun(old, { retainMs: Infinity }), /-1 for ever/);
+  await assert.rejects(log.patchRun(old, { retainMs: NaN }), /Infinity for ever/);
   await log.patchThread("user-7/old", { metadata: { title: "Old" } });
   await log.deleteThread("user-7/old");
   await ended("user-8/chat");

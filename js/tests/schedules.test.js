@@ -55,3 +55,17 @@ it("takes a retention for its runs", async () => {
   assert.equal((await log.schedule("brief", {}, { cron: "@daily", retainMs: 0 })).retainMs, 0);
   await log.unschedule("brief");
 });
+
+it("takes a retention of Infinity as for ever, like ask and patchRun", async () => {
+  /** @type {Array<(retainMs: number) => Promise<{ retainMs?: number } | null>>} */
+  const setters = [
+    (retainMs) => log.schedule("kept", {}, { cron: "@daily", retainMs }),
+    async (retainMs) => log.run((await log.ask({}, { agent: "kept", retainMs })).runId),
+    async (retainMs) => log.patchRun((await log.ask({}, { agent: "kept" })).runId, { retainMs }),
+  ];
+  for (const set of setters) {
+    assert.equal((await set(Infinity))?.retainMs, -1);
+    for (const value of [NaN, -Infinity]) await assert.rejects(set(value), /retainMs .* Infinity for ever/);
+  }
+  await log.unschedule("kept");
+});

@@ -2,7 +2,7 @@ import { copiesOf } from "../cluster/copies.js";
 import { claimsLevel, endingsLevel, jobsLevel } from "../cluster/level.js";
 import { isTransient } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
-import { flagOf, limitOf, priorityOf, timeOfDate, timeoutOf, wrong } from "../options/checks.js";
+import { flagOf, limitOf, priorityOf, retentionOf, timeOfDate, timeoutOf, wrong } from "../options/checks.js";
 import { warnOfEmptied } from "../values.js";
 import { warnOnce } from "../warnings.js";
 import { agentOf, isDeclared } from "./agents.js";
@@ -26,14 +26,14 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
   const attachments = attachmentsOf(input);
   checkAttachments(attachments);
   const waiting = waitingOf(options);
-  const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs);
+  const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs), retainMs = retentionOf(options.retainMs);
   const keepWaiting = flagOf("keepWaiting", options.keepWaiting), priority = priorityOf(options.priority);
   if (keepWaiting || priority) await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
   if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
   const needs = Object.entries(waiting).flatMap(([name, value]) => (value === undefined ? [] : [name]));
   if (queueing.includes(options.onBusy ?? "")) needs.push(`onBusy: "${options.onBusy}"`);
   if (needs.length > 0) await level.need(claimsLevel, `the option ${needs[0]}`, signal);
-  const named = tenant.sent({ ...options, ...waiting, timeoutMs, keepWaiting, priority });
+  const named = tenant.sent({ ...options, ...waiting, timeoutMs, retainMs, keepWaiting, priority });
   named.runId ??= await tenant.newRun(options.threadId, key, signal);
   if (attachments.length > 0) await copiesOf(nodes).sends(named.threadId, attachments.map(({ base64 }) => base64));
   // The node converts `startAt` by the difference of the clocks.

@@ -10,7 +10,7 @@ import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
 import { Tenant } from "../cluster/tenant.js";
 import { fallback } from "../error.js";
-import { checkName, flagOf, limitOf, priorityOf, timeoutOf, wrong } from "../options/checks.js";
+import { checkName, flagOf, limitOf, priorityOf, retentionOf, timeoutOf, wrong } from "../options/checks.js";
 import { checkOptions, refuseMistakes } from "../options/names.js";
 import { warnOfEmptied } from "../values.js";
 import { agentOf } from "./agents.js";
@@ -74,7 +74,7 @@ export class PageClient {
     checkName("cron", members.cron ?? null);
     const json = {
       ...members, input, agent: agentOf(members.agent), limit: limitOf(members.limit ?? undefined),
-      priority: priorityOf(members.priority), timeoutMs: timeoutOf("timeoutMs", members.timeoutMs),
+      priority: priorityOf(members.priority), timeoutMs: timeoutOf("timeoutMs", members.timeoutMs), retainMs: retentionOf(members.retainMs),
     };
     await this._level.need(jobsLevel, "schedule", signal);
     if (members.retainMs !== undefined) await this._level.need(changesLevel, "retainMs of a schedule", signal);
@@ -217,9 +217,7 @@ export class PageClient {
   async patchRun(runId, patch) {
     const { metadata, retainMs, signal } = checkOptions("patchRun", patch);
     checkName("the run of patchRun", runId ?? null);
-    // JSON would turn such a number into null, and the cluster's retention would apply.
-    if (typeof retainMs === "number" && !Number.isFinite(retainMs)) throw wrong("retainMs", "a finite number, or -1 for ever", retainMs);
-    const json = { metadata: metadata ?? undefined, retainMs };
+    const json = { metadata: metadata ?? undefined, retainMs: retentionOf(retainMs) };
     return this._tenant.received(await this._nodes.json(runPath(this._tenant.inCluster(runId)), { method: "PATCH", json, signal }));
   }
 

@@ -43,6 +43,16 @@ export function timeoutOf(option, value) {
   return Math.ceil(value);
 }
 
+/**
+ * retentionOf returns `retainMs` as the cluster takes it, with -1 for ever. JSON would turn a number that is not finite into `null`.
+ * @param {number | null | undefined} value
+ */
+export function retentionOf(value) {
+  if (value === Infinity) return -1;
+  if (typeof value === "number" && !Number.isFinite(value)) throw wrong("retainMs", "a number of milliseconds, or Infinity for ever", value);
+  return value;
+}
+
 /** The cluster takes a smaller number for a duration or for seconds. It is in 1985. */
 const earliestMs = 5e11;
 

@@ -862,4 +862,7 @@ def _function_and_name(fn: Agent | None, agent: AnyAgent | Agent | None) -> tupl
 def _retain_ms(retain: float | timedelta | None) -> int | None:
     if retain is None:
         return None
-    return -1 if retain == math.inf else milliseconds(seconds_of(retain, "retain"))
+    try:
+        return -1 if retain == math.inf else milliseconds(seconds_of(retain, "retain"))
+    except ValueError as error:
+        raise ValueError(f"{error}. To keep a run for ever, use math.inf") from None

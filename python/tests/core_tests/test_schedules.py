@@ -45,4 +45,6 @@ async def test_a_run_and_a_schedule_take_a_retention(stage: Stage) -> None:
     log, name = stage.log, stage.thread_id
     assert (await log.run(await stage.ask({}, retain=float("inf"))))["retainMs"] == -1
     assert (await log.schedule(name, {}, cron="@daily", retain=0))["retainMs"] == 0
+    with pytest.raises(ValueError, match=r"math\.inf"):
+        await log.ask({}, retain=-1)
     await log.unschedule(name)
