@@ -127,7 +127,11 @@ class Run(Generic[RunInput]):
             return cast(RunInput, read_input(self._input, declared))
         if journal.first_input is None:
             logger.warning("the input of run %s has only the members of the answer: %s", self.run_id, _WHY_UNKNOWN)
-        inherited = {name: part for name, part in (journal.first_input or {}).items() if name != "messages"}
+            try:
+                return cast(RunInput, read_input(self._input, declared))
+            except TypeError as error:
+                raise TypeError(f"the input has only the members of the answer: {_WHY_UNKNOWN}. So {error}") from error
+        inherited = {name: part for name, part in journal.first_input.items() if name != "messages"}
         return cast(RunInput, read_input(copy.deepcopy(inherited) | self._input, declared))
 
     @functools.cached_property
@@ -172,7 +176,8 @@ class Run(Generic[RunInput]):
         `result_not_stored`, and no retry calls `fn` again.
 
         There is one exception, unless the agent is a TypedAgent: a result that `json.dumps` takes has lists for tuples,
-        and texts as keys. Its enums stay enums only if the return annotation of `fn` names them.
+        and texts as keys. Its enums stay enums only if the return annotation of `fn` names them. The same holds
+        for its named tuples, if JSON changes nothing outside them.
 
         A step is found by its name, and by how often the run has used that name. A new host gets stored results in the
         order of the log. If `fn` raises, this raises StepFailed. With `repeat=False`, a step that was cut off does not

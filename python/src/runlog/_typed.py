@@ -1,10 +1,12 @@
 """Agents whose input and result have types."""
 
+import sys
 from typing import Any, Generic, TypeVar, overload
 
 from ._events import Json
-from ._values._annotations import from_json
+from ._values._annotations import Mismatch, from_json
 from ._values._arrival import check_arrival
+from ._values._places import with_place
 from ._values._shapes import to_json
 
 Input = TypeVar("Input")
@@ -71,26 +73,50 @@ def written_input(input: Any, agent: AnyAgent | None) -> Any:
     """Returns the JSON of an input. It refuses one that would not arrive, or would arrive as another value."""
     if not isinstance(agent, TypedAgent):
         return input
-    if not isinstance(data := to_json(input), dict):
-        raise TypeError(f"the input of {agent.name} must have members, but it is a {type(input).__name__}")
+    place = f"the input of {agent.name}"
+    if not isinstance(data := _written(input, place), dict):
+        raise TypeError(f"{place} must have members, but its class is {type(input).__name__}")
     is_answer = bool(data.get("resume"))  # it need not be complete
-    check_arrival(input, data, agent._input, f"the input of {agent.name}", must_fit=not is_answer)
+    check_arrival(input, data, agent._input, place, must_fit=not is_answer)
     return data
 
 
 def written_result(result: Any, agent: AnyAgent | None) -> Any:
     """Returns the JSON of a result. It refuses one that would arrive as another value."""
-    data = to_json(result)
+    place = f"the result of {agent.name}" if isinstance(agent, TypedAgent) else "the result"
+    data = _written(result, place)
     if isinstance(agent, TypedAgent):  # if it does not fit, whoever reads it with this type gets the error
-        check_arrival(result, data, agent._result, f"the result of {agent.name}", must_fit=False)
+        check_arrival(result, data, agent._result, place, must_fit=False)
     return data
 
 
 def read_input(data: Json, agent: AnyAgent | None) -> Any:
-    """Returns an input with its declared type."""
-    return from_json(data, agent._input, f"the input of {agent.name}") if isinstance(agent, TypedAgent) else data
+    """Returns an input with its declared type. A model that forbids `resume` gets an answer without it."""
+    if not isinstance(agent, TypedAgent):
+        return data
+    place = f"the input of {agent.name}"
+    try:
+        return from_json(data, agent._input, place)
+    except Mismatch as error:
+        if not _forbids_resume(error):
+            raise
+    return from_json({name: part for name, part in data.items() if name != "resume"}, agent._input, place)
 
 
 def read_returned(data: Any, agent: AnyAgent | None) -> Any:
     """Returns a result with its declared type."""
     return from_json(data, agent._result, f"the result of {agent.name}") if isinstance(agent, TypedAgent) else data
+
+
+def _written(value: Any, place: str) -> Any:
+    try:
+        return to_json(value)
+    except (TypeError, ValueError) as error:
+        raise with_place(error, value, place, to_json) from None
+
+
+def _forbids_resume(error: Mismatch) -> bool:
+    """Asks pydantic's error, because an alias or a validator can take a member that no field names."""
+    pydantic, cause = sys.modules.get("pydantic_core"), error.__cause__
+    problems = cause.errors() if pydantic and isinstance(cause, pydantic.ValidationError) else []
+    return any((problem["type"], problem["loc"]) == ("extra_forbidden", ("resume",)) for problem in problems)

@@ -2,11 +2,11 @@
 
 import json
 import time
-from collections import Counter, OrderedDict, defaultdict
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Sequence
 from dataclasses import dataclass, make_dataclass
 from datetime import date, datetime
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 from zoneinfo import ZoneInfo
 
 import pydantic
@@ -54,6 +54,14 @@ class Tally:
     words: Counter[str]
 
 
+class Span(NamedTuple):
+    ends: tuple[int, int]
+
+
+class Strict(pydantic.BaseModel, extra="forbid"):
+    number: int
+
+
 class Stock(dict[str, int]):
     pass
 
@@ -83,6 +91,7 @@ class Order(pydantic.BaseModel):
         return {"number": data["number"]}
 
 
+RESUME = [{"interruptId": "ok", "status": "resolved"}]
 DAY = date(2030, 1, 2)
 TWICE = datetime(2030, 10, 27, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"))  # it equals no time of another zone
 SUBCLASSES = [
@@ -91,6 +100,8 @@ SUBCLASSES = [
     (OrderedDict(b=1, a=2), OrderedDict[str, int]),
     (defaultdict(list, a=[1]), defaultdict[str, list[int]]),
     (Stock(a=1), Stock),
+    (Span((1, 2)), Span),
+    ({"a": [Span((1, 2))]}, dict[str, list[Span]]),
     (Tally(Counter("aab")), Tally),
 ]
 
@@ -119,7 +130,7 @@ def agent_for(annotation: Any) -> Any:
 )
 def test_a_value_that_would_change_is_refused(value: Any, annotation: Any) -> None:
     agent = agent_for(annotation)
-    with pytest.raises(TypeError, match=r"the input of it\.value.* cannot travel") as refused:
+    with pytest.raises(TypeError, match=r"the field value.* of the input of it cannot travel") as refused:
         written_input(agent._input(value), agent)
     assert "made-up" not in str(refused.value)
     with pytest.raises(TypeError, match=r"the result of it.* cannot travel"):
@@ -163,6 +174,8 @@ def test_a_step_keeps_a_subclass(value: Any, annotation: Any, exact: bool) -> No
         (SlimPage(), {}, "SlimPage"),
         (Payment(note="made-up"), Payment(), "Payment.note"),
         (Payment(), Payment(), ""),
+        (defaultdict(lambda: 5), defaultdict(), "factory"),
+        (defaultdict(int), defaultdict(int), ""),
     ],
 )
 def test_a_step_warns_of_what_it_leaves_out(
@@ -208,4 +221,79 @@ async def test_a_result_that_would_change_fails_its_run(stage: Stage) -> None:
 
     typed = runlog.TypedAgent("price", dict, Price)
     outcome = await stage.log.record(agent, agent=typed, run_id=await stage.ask({}, agent=typed))
-    assert (outcome.status, "the result of price.cents" in str(outcome.error)) == ("failed", True)
+    assert (outcome.status, "the field cents of the result of price" in str(outcome.error)) == ("failed", True)
+
+
+@pytest.mark.parametrize("factory", [int, lambda: 5])
+def test_a_typed_agent_warns_of_a_lost_factory(factory: Any, caplog: pytest.LogCaptureFixture) -> None:
+    _warned.clear()
+    agent = agent_for(defaultdict[str, int])
+    written_input(agent._input(defaultdict(factory)), agent)
+    assert ("a defaultdict in the field value" in caplog.text) == (factory is not int)
+
+
+@pytest.mark.parametrize("part", [pydantic.SecretStr("a"), pydantic.HttpUrl("http://a.test"), deque(), float("inf")])
+def test_an_error_names_the_field_of_a_dataclass(part: Any) -> None:
+    agent = agent_for(list[type(part)])
+    for write in (written_input, written_result, lambda value, _: Results(print).write(value)):
+        with pytest.raises((TypeError, ValueError), match=r"the field value\[0\] of the"):
+            write(agent._input([part]), agent)
+
+
+@pytest.mark.parametrize("part", [b"\xff", float("inf")])
+def test_an_error_names_the_field_of_a_model(part: Any) -> None:
+    model = pydantic.create_model("File", url=(pydantic.HttpUrl, ...), body=(type(part), ...))
+    for write in (written_input, written_result):
+        with pytest.raises(ValueError, match="the field body of the"):
+            write(model(url="http://a.test", body=part), runlog.TypedAgent("it", model, model))
+
+
+@pytest.mark.parametrize("token", [pydantic.SecretStr, str])
+def test_an_incomplete_answer_must_arrive(token: type) -> None:
+    class Answer(Login):
+        resume: list[Any] = RESUME
+
+    whole = pydantic.create_model("Whole", __base__=Session, number=(int, ...), token=(token, ...))
+    agent = runlog.TypedAgent("it", whole)
+    for answer in (Answer(token="made-up"), {"resume": RESUME, "userLogin": Login(token="made-up")}):
+        with pytest.raises(TypeError, match="token of the input of it cannot travel"):
+            written_input(answer, agent)
+    assert written_input({"resume": RESUME, "token": "made-up"}, agent)["token"] == "made-up"
+
+
+def test_a_model_that_forbids_extras_takes_an_answer() -> None:
+    class Asking(Strict):
+        answers: list[Any] = pydantic.Field([], alias="resume")
+
+    answer = {"number": 7, "resume": RESUME}
+    assert read_input(answer, runlog.TypedAgent("it", Strict)) == Strict(number=7)
+    assert read_input(answer, runlog.TypedAgent("it", Asking)).answers == RESUME
+    with pytest.raises(TypeError, match="other"):
+        read_input(answer | {"other": 1}, runlog.TypedAgent("it", Strict))
+
+
+async def test_an_input_that_does_not_fit_names_a_deleted_first_run(stage: Stage) -> None:
+    async def agent(run: runlog.Run[Strict]) -> None:
+        run.interrupt("ok", message=f"Refund order {run.input.number}?")
+
+    async def turn(input: Any) -> runlog.Outcome:
+        return await stage.log.record(agent, agent=typed, run_id=await stage.ask(input, agent=typed))
+
+    typed = runlog.TypedAgent("refunds", Strict)
+    first = await turn(Strict(number=7))
+    assert (await turn({"resume": RESUME})).status == "waiting"
+    await stage.log._nodes.send("DELETE", f"/v1/runs/{first.run_id}")
+    assert "the run that began this work is deleted" in str((await turn({"resume": RESUME})).error)
+
+
+async def test_an_input_can_declare_resume(stage: Stage) -> None:
+    class Refund(Strict):
+        resume: list[dict[str, Any]] | None = None
+
+    async def agent(run: runlog.Run[Refund]) -> Any:
+        return run.input.resume or run.interrupt("ok")
+
+    typed = runlog.TypedAgent("refunds", Refund, list)
+    for input in (Refund(number=7), {"resume": RESUME}):
+        outcome = await stage.log.record(agent, agent=typed, run_id=await stage.ask(input, agent=typed))
+    assert outcome.result == RESUME

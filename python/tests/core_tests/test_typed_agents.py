@@ -74,7 +74,7 @@ async def test_ask_and_call_get_the_declared_result(stage: Stage) -> None:
 
 
 async def test_a_wrong_input_has_no_effect(stage: Stage) -> None:
-    with pytest.raises(TypeError, match=r"input of research\.title must be str, not int"):
+    with pytest.raises(TypeError, match="the field title of the input of research must be str, not int"):
         await stage.ask(Topic(5), agent=research)
     outcome = await stage.log.record(pytest.fail, agent=research, run_id=await stage.ask({}, agent="research"))
     assert (outcome.status, "'title'" in str(outcome.error)) == ("failed", True)

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import Any, get_args, get_origin
 
 from .._events import to_text
+from ._places import Part, Place
 from ._scalars import is_model, scalar_of
 from ._shapes import FACTORIES, member_of, to_json
 
@@ -22,7 +23,7 @@ class Mismatch(TypeError):
     """JSON does not fit an annotation. The text names the place, but not the value."""
 
 
-def from_json(data: Any, annotation: Any, place: str, arguments: Arguments | None = None) -> Any:
+def from_json(data: Any, annotation: Any, place: Place, arguments: Arguments | None = None) -> Any:
     """Returns the value that JSON stands for, or raises Mismatch. `place` names the value in that error."""
     try:
         return _read(data, annotation, place, arguments or {})
@@ -51,7 +52,7 @@ def field_annotations(cls: Any) -> dict[str, Any]:
     return {}
 
 
-def _read(data: Any, annotation: Any, place: str, arguments: Arguments) -> Any:
+def _read(data: Any, annotation: Any, place: Place, arguments: Arguments) -> Any:
     annotation = _unwrapped(annotation, arguments)
     cls, args = get_origin(annotation) or annotation, get_args(annotation)
     if cls in (Any, object):
@@ -97,7 +98,7 @@ def _unwrapped(annotation: Any, arguments: Arguments) -> Any:
     return _unwrapped(annotation.__supertype__, arguments) if hasattr(annotation, "__supertype__") else annotation
 
 
-def _read_union(data: Any, options: tuple[Any, ...], place: str, arguments: Arguments) -> Any:
+def _read_union(data: Any, options: tuple[Any, ...], place: Place, arguments: Arguments) -> Any:
     """Prefers the first option that loses nothing, because a class ignores the members that it does not have."""
     fitting, reasons = [], []
     for option in options:
@@ -110,9 +111,11 @@ def _read_union(data: Any, options: tuple[Any, ...], place: str, arguments: Argu
     return next((value for value in fitting if to_json(value) == data), fitting[0])
 
 
-def _read_fields(data: dict[str, Any], cls: Any, place: str, arguments: Arguments) -> Any:
+def _read_fields(data: dict[str, Any], cls: Any, place: Place, arguments: Arguments) -> Any:
     hints = typing.get_type_hints(cls)
-    members = {name: from_json(data[name], hints[name], f"{place}.{name}", arguments) for name in data if name in hints}
+    members = {
+        name: from_json(data[name], hints[name], Part(place, f".{name}"), arguments) for name in data if name in hints
+    }
     if not dataclasses.is_dataclass(cls):  # a TypedDict
         marked = typing.get_type_hints(cls, include_extras=True)  # the class does not see a NotRequired in a string
         required = {name for name in cls.__required_keys__ if "NotRequired[" not in repr(marked[name])}
@@ -127,7 +130,7 @@ def _read_fields(data: dict[str, Any], cls: Any, place: str, arguments: Argument
     return value
 
 
-def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], place: str, arguments: Arguments) -> Any:
+def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], place: Place, arguments: Arguments) -> Any:
     is_named = hasattr(cls, "_fields")
     if is_named:
         hints = typing.get_type_hints(cls)
@@ -136,16 +139,16 @@ def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], place: str, ar
         args = (args[0] if args else Any,) * len(data)
     if len(args) != len(data):
         raise Mismatch(f"{place} must have {len(args)} items, not {len(data)}")
-    items = [from_json(part, args[at], f"{place}[{at}]", arguments) for at, part in enumerate(data)]
+    items = [from_json(part, args[at], Part(place, f"[{at}]"), arguments) for at, part in enumerate(data)]
     if issubclass(list, cls):
         return items
     return cls(*items) if is_named else set(items) if issubclass(set, cls) else cls(items)
 
 
-def _read_mapping(data: dict[str, Any], cls: Any, args: tuple[Any, ...], place: str, arguments: Arguments) -> Any:
+def _read_mapping(data: dict[str, Any], cls: Any, args: tuple[Any, ...], place: Place, arguments: Arguments) -> Any:
     keys, values = (*args, Any, Any)[:2]
     members = {
-        _read_key(key, keys, place, arguments): from_json(part, values, f"{place}[{key!r}]", arguments)
+        _read_key(key, keys, place, arguments): from_json(part, values, Part(place, f"[{key!r}]"), arguments)
         for key, part in data.items()
     }
     if issubclass(dict, cls):
@@ -156,7 +159,7 @@ def _read_mapping(data: dict[str, Any], cls: Any, args: tuple[Any, ...], place: 
     return cls(members)
 
 
-def _read_key(key: str, annotation: Any, place: str, arguments: Arguments) -> Any:
+def _read_key(key: str, annotation: Any, place: Place, arguments: Arguments) -> Any:
     try:
         return from_json(key, annotation, f"a key of {place}", arguments)
     except Mismatch:

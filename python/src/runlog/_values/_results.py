@@ -12,6 +12,7 @@ from typing import Any, get_args, get_origin
 from .._events import Json, as_text, to_text
 from .._warnings import warn_once
 from ._annotations import classes_in, field_annotations, from_json
+from ._places import with_place
 from ._shapes import Shapes
 
 _FORMS_OF_JSON = (
@@ -29,6 +30,12 @@ class Results:
 
     def write(self, value: Any) -> tuple[str, Json]:
         """Returns the JSON text and the shape of a value. It raises an exception unless `read` can read them."""
+        try:
+            return self._write(value)
+        except (TypeError, ValueError) as error:
+            raise with_place(error, value, "the result", lambda part: self._shapes.split(part)[0]) from None
+
+    def _write(self, value: Any) -> tuple[str, Json]:
         try:
             text = to_text(value)
         except TypeError:
@@ -57,11 +64,13 @@ class Results:
     def _shape_within_json(self, value: Any, text: str) -> Json:
         """Programs rely on the forms that JSON gives. So an enum keeps its class only if the annotation names it.
 
-        A Counter or another subclass also keeps it if those forms change nothing else.
+        A Counter, another subclass or an annotated NamedTuple also keeps it if those forms change nothing else.
         """
         with suppress(ValueError):  # two keys are the same in JSON
             shape, subclasses = self._shapes.split(value)[1], self._shapes.subclasses
             if subclasses and (json.loads(text) == value or any(map(self._is_annotated, subclasses))):
+                return shape
+            if _with_forms_of_json(value, keeps=self._is_annotated) == value != json.loads(text):
                 return shape
         with suppress(Exception):  # an annotation that does not fit must not fail a step
             if (annotated := from_json(json.loads(text), self._annotation, "the result")) == value:
@@ -102,7 +111,10 @@ def _is_plain(value: Any) -> bool:
     return all(map(_is_plain, value)) if cls is list else cls in (str, int, float, bool, type(None))
 
 
-def _with_forms_of_json(value: Any) -> Any:
+def _with_forms_of_json(value: Any, keeps: Callable[[type], bool] = lambda _: False) -> Any:
+    """`keeps` says which named tuples stay as they are."""
     if isinstance(value, dict):
-        return {as_text(key): _with_forms_of_json(part) for key, part in value.items()}
-    return [*map(_with_forms_of_json, value)] if isinstance(value, list | tuple) else value
+        return {as_text(key): _with_forms_of_json(part, keeps) for key, part in value.items()}
+    if not isinstance(value, list | tuple) or (hasattr(value, "_fields") and keeps(type(value))):
+        return value
+    return [_with_forms_of_json(part, keeps) for part in value]

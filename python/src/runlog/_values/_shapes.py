@@ -23,10 +23,14 @@ _BUILT_IN = {cls.__name__: cls for cls in (tuple, set, frozenset)}
 _BASES = (OrderedDict, dict, list, set, frozenset, tuple, str, bool, int, float)
 _COMMON_SUBCLASSES = (Counter, OrderedDict, defaultdict)
 _BASE_ONLY = (
-    "a step returns a %s, but the agent gets its built-in base class without the attributes. To keep them, return a "
+    "a step returns %s, but the agent gets its built-in base class without the attributes. To keep them, return a "
     "dataclass"
 )
 _EXCLUDED = "the result of a step has a value in the excluded field %s.%s. It is not stored, so the agent lacks it"
+LOST_FACTORY = (
+    "a defaultdict in %s arrives without its own factory, so a missing key can raise KeyError or give another value. "
+    "Use the class of its values as the factory, such as list or int"
+)
 
 FACTORIES = {cls.__name__: cls for cls in (*_BASES, Counter)}
 """What the defaultdict of another host can call for a missing key."""
@@ -104,6 +108,8 @@ class Shapes:
         self.subclasses.add(cls)
         if cls is defaultdict and value.default_factory in FACTORIES.values():
             return {"factory": value.default_factory.__name__}
+        if isinstance(value, defaultdict) and value.default_factory:
+            warn_once(LOST_FACTORY, "the result of a step")
         return {"subclass": self.prefer(cls)}
 
     def _split_dict(self, value: dict[Any, Any]) -> tuple[Json, Json]:
@@ -147,7 +153,7 @@ class Shapes:
         except TypeError:  # the model may know how to write such a field
             data, shape = to_json(model), {"validates": True}
             if cls.model_validate_json(to_text(data)) != model:
-                raise TypeError(f"the JSON of a {cls.__name__} loses a part of it, such as a secret") from None
+                raise TypeError(f"the JSON of {cls.__name__} loses a part of it, such as a secret") from None
         else:
             if unset := sorted(data.keys() - model.model_fields_set):
                 shape["unset"] = unset

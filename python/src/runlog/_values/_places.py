@@ -1,0 +1,67 @@
+"""The parts of a value, and their names in errors."""
+
+import dataclasses
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple
+
+from .._events import to_text
+from ._scalars import is_model
+
+
+class Part(NamedTuple):
+    """A place inside another one. `path` is such as `.name` or `[0]`."""
+
+    whole: "Place"
+    path: str
+
+    def __str__(self) -> str:
+        whole, path = self
+        while isinstance(whole, Part):
+            path = whole.path + path
+            whole = whole.whole
+        return f"the field {path[1:]} of {whole}" if path.startswith(".") else f"the item {path} of {whole}"
+
+
+Place = str | Part
+
+
+def parts_of(value: Any) -> dict[str, Any]:
+    """Returns the fields or items of a value by their paths."""
+    cls = type(value)
+    if isinstance(value, Mapping):
+        return {f"[{key!r}]": part for key, part in value.items()}
+    if isinstance(value, list | tuple):
+        return {f"[{at}]": part for at, part in enumerate(value)}
+    if dataclasses.is_dataclass(cls):
+        return {f".{field.name}": getattr(value, field.name, None) for field in dataclasses.fields(cls)}
+    if is_model(cls):
+        return {f".{name}": part for name, part in (vars(value) | (value.model_extra or {})).items()}
+    return {}
+
+
+def with_place(error: TypeError | ValueError, value: Any, place: Place, write: Callable[[Any], object]) -> Exception:
+    """Returns an error that also names the innermost part of the value that `write` refuses."""
+    if (found := _unwritable(value, place, write)) is place:
+        return error
+    return (TypeError if isinstance(error, TypeError) else ValueError)(f"{found} cannot travel as JSON: {error}")
+
+
+def _unwritable(value: Any, place: Place, write: Callable[[Any], object]) -> Place:
+    seen = set()
+    while id(value) not in seen:
+        seen.add(id(value))
+        for path, part in parts_of(value).items():
+            if _is_refused(value, path, part, write):
+                if is_model(type(value)) and not is_model(type(part)):  # only the model knows how to write its items
+                    return Part(place, path)
+                value, place = part, Part(place, path)
+                break
+    return place
+
+
+def _is_refused(whole: Any, path: str, part: Any, write: Callable[[Any], object]) -> bool:
+    try:
+        to_text(whole.model_dump(mode="json", include={path[1:]}) if is_model(type(whole)) else write(part))
+    except (RecursionError, TypeError, ValueError):
+        return True
+    return False
