@@ -22,7 +22,8 @@ type TypedAgent[In, Out any] event.AgentName
 // before its first step.
 //
 // In a run that answers a question, the input also has the members of the first input that the answer lacks, except messages.
-// Whoever answers can replace them, so take amounts and recipients from [TypedAgent.FirstInput].
+// Whoever answers can replace them, so take amounts and recipients from [TypedAgent.FirstInput]. If the first run is
+// deleted, they have their zero values, and the host logs a warning.
 func (a TypedAgent[In, Out]) Agent(fn func(ctx context.Context, run event.Run, input In) (Out, error)) Agent {
 	return func(ctx context.Context, run event.Run) error {
 		var input In

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
@@ -74,6 +76,32 @@ func TestUsageHasAllCounts(t *testing.T) {
 		})
 		if got := string(s.state().Usage); got != `[{"cacheWriteInputTokens":3,"totalTokens":7}]` {
 			s.Errorf("the usage is %s", got)
+		}
+	})
+}
+
+func TestATypedAgentWarnsOfADeletedFirstRun(t *testing.T) {
+	onStage(t, func(s *stage) {
+		turn := func(id event.RunID, input string) (warnings string) {
+			var log strings.Builder
+			must(s.client.CreateRun(s.Context(), client.NewRun{RunID: id, ThreadID: "counts", Agent: "counter", Input: json.RawMessage(input), KeepWaiting: true}))
+			host := steps.Host{Idle: time.Second, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+			if err := counter.Serve(s.Context(), s.client, host, func(ctx context.Context, _ event.Run, _ countdown) ([]int, error) {
+				return nil, steps.Interrupt(ctx, steps.Question{ID: "ok"})
+			}); err != nil {
+				s.Fatal(err)
+			}
+			return log.String()
+		}
+		const answer = `{"resume":[{"interruptId":"ok","status":"resolved"}]}`
+		if got := turn("first", `{"From":2}`) + turn("second", answer); got != "" {
+			s.Errorf("with the first run, the host logs %q", got)
+		}
+		if err := s.client.DeleteRun(s.Context(), "first"); err != nil {
+			s.Fatal(err)
+		}
+		if got := turn("third", answer); !strings.Contains(got, client.ErrNoFirstInput.Error()) {
+			s.Errorf("without it, the host logs %q", got)
 		}
 	})
 }
