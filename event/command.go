@@ -104,7 +104,7 @@ type PatchRun struct {
 	Retain *RetainPatch // nil: the retention time stays
 }
 
-// DeleteRun deletes an ended run and leaves a tombstone, so its id can never be used again.
+// DeleteRun deletes an ended run and leaves a tombstone, so its id stays in use.
 type DeleteRun struct {
 	Run RunID
 }

@@ -9,8 +9,8 @@ import (
 // MaxIDBytes is the maximum size of the ids that callers choose: of runs, threads, holders and producers.
 const MaxIDBytes = 256
 
-// RunID identifies a run: 1–256 bytes of UTF-8 without control characters, not "." or "..". A run id is never used
-// twice, not even after its run was deleted.
+// RunID identifies a run: 1–256 bytes of UTF-8 without control characters, not "." or "..". The id of a deleted
+// run stays in use until the cluster forgets it.
 type RunID string
 
 // ThreadID identifies the conversation that a run belongs to. It has the same form as a [RunID].

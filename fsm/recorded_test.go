@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -70,7 +71,8 @@ func replayRecording(t *testing.T, recording io.Reader) (entries int) {
 	}
 }
 
-// extendsJSON reports whether two values are equal, except for new members. A later version may add those.
+// extendsJSON reports whether two values are equal, except for what a later version may add: members, and advice at the end of
+// the reason for a refusal.
 func extendsJSON(now, was string) bool {
 	var a, b any
 	return now == was || json.Unmarshal([]byte(now), &a) == nil && json.Unmarshal([]byte(was), &b) == nil && extends(a, b)
@@ -81,7 +83,8 @@ func extends(now, was any) bool {
 	case map[string]any:
 		now, ok := now.(map[string]any)
 		for name, member := range was {
-			ok = ok && extends(now[name], member)
+			advises := name == "reason" && strings.HasPrefix(fmt.Sprint(now[name]), fmt.Sprint(member, "; "))
+			ok = ok && (advises || extends(now[name], member))
 		}
 		return ok
 	case []any:

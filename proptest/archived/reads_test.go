@@ -29,7 +29,7 @@ func readsOfRun(run string, at int) []request {
 		get(p+"/events?live=false", ndjson...), get(p+"/events?live=false&envelope=true&from="+offset, ndjson...),
 		get(p+"/events?live=false", sse...), get(p+"/events?live=false&from="+offset, sse...),
 		get(p+"/events?live=false&join=snapshot", sse...), get(p+"/events?live=false&join=snapshot&scope=run", sse...),
-		get(p + "/records"), get(p + "/steps"), get(p + "/markdown"),
+		get(p + "/records"), get(p + "/steps"), get(p + "/markdown"), get(p + "/first-input"),
 		get(stream), get(fmt.Sprintf("%s?offset=%020d", stream, at)), get("/streams/runs/" + run),
 		get(p + "/transcript?scope=thread"), get(p + "/transcript?scope=branch"), get(p + "/transcript?messages=1"),
 	}
@@ -71,7 +71,7 @@ func lists(run, thread string) []request {
 	return []request{
 		get("/v1/runs?limit=1000"), get("/v1/runs?limit=1000&status=completed"), get("/v1/runs?limit=1000&threadId=" + thread),
 		get("/v1/threads?limit=1000"), get("/v1/changes?live=false&from=0", ndjson...),
-		{"HEAD", "/v1/stream/runs/" + run, "", nil}, get("/v1/runs/" + run + "/usage"), get("/v1/runs/" + run + "/first-input"),
+		{"HEAD", "/v1/stream/runs/" + run, "", nil}, get("/v1/runs/" + run + "/usage"),
 	}
 }
 
