@@ -23,7 +23,7 @@ const refusals = new WeakMap();
 const maxBlamed = 100;
 const maxWrapped = 10_000;
 const maxMembers = 32;
-const maxMemberChars = 1000;
+const maxMemberChars = 2000;
 const ownMembers = ["name", "message", "stack", "cause", "code", "status"];
 const builtIn = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError];
 

@@ -25,3 +25,9 @@ def test_an_error_keeps_32_attributes() -> None:
     error = ValueError()
     vars(error).update({f"a{n}": n for n in range(40)})
     assert len(cause_of(error)["attributes"]) == 32
+
+
+def test_an_attribute_can_have_2000_characters() -> None:
+    error = ValueError()
+    vars(error).update(fits="€" * 2000, long="x" * 2001)
+    assert cause_of(error)["attributes"] == {"fits": "€" * 2000}

@@ -12,12 +12,12 @@ import json
 from typing import Any
 
 from .._errors import RunlogError, members_of, message_of, original_of
-from .._events import Json, to_bytes, without_none
+from .._events import Json, as_text, to_bytes, without_none
 from ._classes import class_name, loaded_class
 
 MAX_TEXT_BYTES = 32 << 10
 
-_MAX_VALUE_BYTES = 2000  # of the `args`, and of each attribute
+_MAX_VALUE_CHARACTERS = 2000  # of the `args`, and of each attribute: of a text, or else of the JSON
 _MAX_ATTRIBUTES = 32
 _MAX_EXCEPTIONS = 10  # in a group and the groups inside it
 _GROUP_MODULES = ("builtins", "exceptiongroup")
@@ -95,8 +95,7 @@ def _attributes_of(error: BaseException) -> Json:
 
 def _is_small_json(value: object) -> bool:
     try:
-        data = to_bytes(value)
-        return len(data) <= _MAX_VALUE_BYTES and bool(json.loads(data) == value)
+        return len(as_text(value)) <= _MAX_VALUE_CHARACTERS and bool(json.loads(to_bytes(value)) == value)
     except Exception:
         return False
 
