@@ -36,7 +36,7 @@ func getScriptPackage(c *gin.Context) error {
 // remembers their hash. So all files have the same date.
 var scriptPackage = sync.OnceValues(func() ([]byte, error) {
 	var b bytes.Buffer
-	zipped := gzip.NewWriter(&b)
+	zipped, _ := gzip.NewWriterLevel(&b, gzip.BestCompression) // only a wrong level is an error
 	archive := tar.NewWriter(zipped)
 	err := fs.WalkDir(js.Package, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
