@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { after, describe, it } from "node:test";
-import { readAnswer, rebuilt } from "../../js/src/models/answer.js";
+import { callsIn, readAnswer, rebuilt } from "../../js/src/models/answer.js";
 import { readRequest } from "../../js/src/models/request.js";
 import { startMock } from "./mock.js";
 
@@ -26,13 +26,10 @@ async function read(format, stream, size = () => Infinity) {
   const [path, body] = requests[format], { request } = await readRequest(mock.url + path, { method: "POST", body: JSON.stringify(body) });
   const bytes = new TextEncoder().encode(stream), chunks = [], heard = { TEXT: "", REASONING: "", calls: [] };
   for (let at = 0; at < bytes.length; at += chunks.at(-1).length) chunks.push(bytes.subarray(at, at + size()));
-  const speaker = {
-    hasSpoken: false,
-    say: ({ kind, text }) => text && ((heard[kind] += text), (speaker.hasSpoken = true)),
-    call: (calls) => heard.calls.push(...calls.map(({ name, args }) => ({ name, args: JSON.parse(args) }))),
-  };
+  const speaker = { say: ({ kind, text }) => text && (heard[kind] += text) };
   const response = new Response(ReadableStream.from(chunks), { headers: { "content-type": "text/event-stream" } });
   const answer = JSON.parse(JSON.stringify(await readAnswer(request, response, { key: "k", usage: (usage) => (heard.usage = usage) }, speaker)));
+  heard.calls = callsIn(request, answer).map(({ name, args }) => ({ name, args: JSON.parse(args) }));
   return { answer, heard, again: rebuilt(request, answer).events.join("") };
 }
 

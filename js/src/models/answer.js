@@ -1,10 +1,12 @@
 // The answer of a model: how it is read, what is stored of it, and how it is rebuilt. docs/internals/storage.md has the stored form.
 import { asSent } from "../cluster/history.js";
 import { shortIdOf } from "../conversation/call-ids.js";
-import { isObject } from "../json.js";
+import { canonical, isObject } from "../json.js";
+import { isUnfinished } from "./background.js";
 import { throwErrorIn } from "./failure.js";
 import { objectsIn, sum } from "./format.js";
-import { framesOf } from "./sse.js";
+import { Sent, packed, unpacked } from "./sent.js";
+import { done, framesOf } from "./sse.js";
 /** @import { Attempt, Json, ModelRequest } from "../types.js" */
 
 /**
@@ -13,6 +15,7 @@ import { framesOf } from "./sse.js";
  * @property {Record<string, string>} headers
  * @property {Json} [body] of an answer without a stream
  * @property {Json[]} [frames] of a stream, joined
+ * @property {unknown} [sent] the stream as it came, packed. Without it, the stream is rebuilt from `frames`
  * @property {string[]} [echoed] the members that have repeated the request, and are null
  * @property {string} [signedWith] for Anthropic: the digest of the system prompt and the tools
  * @property {true} [textOnly] the prompt had no attachment
@@ -20,6 +23,9 @@ import { framesOf } from "./sse.js";
  * @property {string} [model] as the request has named it
  * @property {string} [messageId] the ids of its messages begin with this. A silent answer has none
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
+ * @property {Array<[unknown, string]>} [openCalls] the calls of built-in tools without a result: the id of the provider, and that in the conversation
+ * @property {{ runId: string, places: import("./extra-events.js").Place[] }} [late] the extras that follow the record
+ * @property {import("./background.js").Background} [background]
  */
 
 /** @param {Response} response */
@@ -37,7 +43,7 @@ export const isEventStream = ({ streams }, { headers }) => (streams ? !/\bjson\b
  * @param {ModelRequest} request
  * @param {Response} response
  * @param {Pick<Attempt["step"], "key" | "usage">} step
- * @param {Pick<import("./speaker.js").Speaker, "say" | "call" | "hasSpoken">} [speaker]
+ * @param {Pick<import("./speaker.js").Speaker, "say">} [speaker]
  * @param {Set<string>} [taken] the ids that its calls must not have. It adds theirs
  * @param {() => Promise<Array<{ id: string }>>} [earlierCalls] those that can still get a result, also if the prompt lacks them
  * @returns {Promise<Answer>}
@@ -47,45 +53,59 @@ export async function readAnswer(request, response, step, speaker, taken = new S
   /** @type {Answer} */
   const answer = { format: format.name, headers: keptHeaders(response) };
   const whole = isEventStream(request, response) ? undefined : await response.json();
+  const sent = new Sent(format.deltas);
   if (isObject(whole)) {
-    step.usage(tokensOf(request, whole));
-    throwErrorIn(whole);
+    if (!isUnfinished(whole)) countTokens(step, request, whole);
+    if (!request.retrieves) throwErrorIn(whole); // the program expects a response that has failed in the background
     if (!format.isAnswer(whole)) throw new Error("the body is not the answer of a model");
     answer.body = whole;
+    if (!isUnfinished(whole)) for (const piece of format.piecesOf(whole)) speaker?.say(piece);
   } else {
-    answer.frames = await joined(request, Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body)), step, speaker);
+    answer.frames = await joined(request, Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body)), sent, step, speaker);
   }
   const newId = (/** @type {number} */ at) => `call_${step.key.slice(0, 16)}_${at}`;
-  if (idsIn(answer.body ?? answer.frames).length > 0) replaceRepeatedIds(request, answer, newId, await earlierCalls());
+  const hasNewIds = idsIn(answer.body ?? answer.frames).length > 0 && replaceRepeatedIds(request, answer, newId, await earlierCalls());
   const body = bodyOf(request, answer);
-  if (!speaker?.hasSpoken) for (const piece of format.piecesOf(body)) speaker?.say(piece);
 
   const ids = format.callsOf(body).map(({ id }) => id), short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
   const callIds = short.map((id, at) => (typeof id === "string" && id !== "" && short.indexOf(id) === at && !taken.has(id) ? id : newId(at)));
   for (const id of callIds) taken.add(id);
   if (callIds.some((id, at) => id !== ids[at])) answer.callIds = callIds;
-  speaker?.call(callsIn(request, answer));
 
   const echoed = format.echoes?.filter((name) => (request.body[name] ?? null) !== null && name in body) ?? [];
-  for (const name of echoed) body[name] = null;
-  return echoed.length > 0 ? { ...answer, echoed } : answer;
+  if (echoed.length > 0) answer.echoed = echoed;
+  setEchoes([body, ...sent.frames.map((frame) => frame.response)], echoed, {});
+  if (!answer.frames || hasNewIds || canonical(sent.frames) === canonical(streamOf(request, answer.frames))) return answer;
+  return { ...answer, sent: packed(sent.frames, answer.frames) };
+}
+
+/**
+ * @param {unknown[]} responses
+ * @param {string[]} names
+ * @param {Json} values
+ */
+function setEchoes(responses, names, values) {
+  for (const response of objectsIn(responses)) for (const name of names) if (name in response) response[name] = values[name] ?? null;
 }
 
 /**
  * replaceRepeatedIds gives a call another id if the prompt or the answer has it already. A history must have unique ids, so the prompts
  * of later runs would otherwise differ from those of this one. A provider that keeps the conversation needs its own ids.
+ * It reports whether it has changed the answer.
  * @param {ModelRequest} request
  * @param {Answer} answer
  * @param {(at: number) => string} newId
  * @param {Array<{ id: string }>} earlier
  */
 function replaceRepeatedIds({ body }, answer, newId, earlier) {
-  if (body.previous_response_id || body.conversation || body.thread || body.n > 1) return;
+  if (body.previous_response_id || body.conversation || body.thread || body.n > 1) return false;
   const used = new Set([...idsIn(body.messages ?? body.input).map(([call, name]) => call[name]), ...earlier.map(({ id }) => asSent(id))]);
+  let hasChanged = false;
   for (const [at, [call, name]] of idsIn(answer.body ?? answer.frames).entries()) {
-    if (call[name] && used.has(call[name])) call[name] = newId(at);
+    if (call[name] && used.has(call[name])) [call[name], hasChanged] = [newId(at), true];
     used.add(call[name]);
   }
+  return hasChanged;
 }
 
 /** idsIn finds the calls of OpenAI and Anthropic, each with the name of its id. @param {unknown} value @returns {Array<[Json, string]>} */
@@ -99,33 +119,41 @@ function idsIn(value) {
 
 /**
  * @param {ModelRequest} request
- * @param {Iterable<Json> | AsyncIterable<Json>} frames
+ * @param {Iterable<Json> | AsyncIterable<Json | typeof done>} frames
+ * @param {Sent} sent
  * @param {Parameters<typeof readAnswer>[2]} step
  * @param {Parameters<typeof readAnswer>[3]} speaker
  */
-async function joined(request, frames, step, speaker) {
+async function joined(request, frames, sent, step, speaker) {
   const joiner = request.format.joiner();
+  let isDone = false;
   try {
     for await (const frame of frames) {
+      isDone = frame === done;
+      if (frame === done) break;
       throwErrorIn(frame);
+      sent.add(frame);
       for (const piece of joiner.add(frame)) speaker?.say(piece);
       if (joiner.isOver) break;
     }
   } finally {
-    step.usage(tokensOf(request, request.format.bodyOf(joiner.frames))); // half an answer has a price, too
+    countTokens(step, request, request.format.bodyOf(joiner.frames)); // half an answer has a price, too
   }
-  if (!joiner.isComplete) throw new Error("the stream has ended before the answer");
+  if (!joiner.isComplete(request.body, isDone)) throw new Error("the stream has ended before the answer");
   return joiner.frames;
 }
 
 /**
+ * @param {Parameters<typeof readAnswer>[2]} step
  * @param {ModelRequest} request
  * @param {Json} body
  */
-function tokensOf({ format, body: asked }, body) {
-  const { model, ...counts } = format.usageOf(body);
-  const valid = Object.fromEntries(Object.entries(counts).filter(([, count]) => Number.isSafeInteger(count) && Number(count) >= 0));
-  return { provider: format.provider, model: [model, asked.model].find((name) => typeof name === "string" && name !== ""), ...valid, totalTokens: sum(valid.inputTokens, valid.outputTokens) };
+function countTokens(step, { format, model: asked }, body) {
+  for (const { model, ...counts } of format.usageOf(body)) {
+    const valid = Object.fromEntries(Object.entries(counts).filter(([, count]) => Number.isSafeInteger(count) && Number(count) >= 0));
+    const totalTokens = Number(valid.totalTokens) || sum(valid.inputTokens, valid.outputTokens);
+    step.usage({ provider: format.provider, model: [model, asked].find((name) => typeof name === "string" && name !== ""), ...valid, totalTokens });
+  }
 }
 
 /**
@@ -149,8 +177,11 @@ export const callsIn = (request, answer) => request.format.callsOf(bodyOf(reques
  * @returns {{ json: string } | { events: string[] }}
  */
 export function rebuilt(request, stored) {
-  const answer = stored.echoed ? structuredClone(stored) : stored;
-  for (const name of answer.echoed ?? []) bodyOf(request, answer)[name] = request.body[name] ?? null;
-  if (!answer.frames || request.isList) return { json: JSON.stringify(answer.frames ?? answer.body) };
-  return { events: [...request.format.eventsOf(answer.frames, request.body)] };
+  const { body, frames, sent, echoed = [] } = stored.echoed ? structuredClone(stored) : stored;
+  const stream = frames && (sent ? unpacked(sent, frames) : streamOf(request, frames));
+  setEchoes(stream?.map(({ response }) => response) ?? [body], echoed, request.body);
+  return stream && !request.isList ? { events: request.format.eventsOf(stream) } : { json: JSON.stringify(stream ?? body) };
 }
+
+/** @type {(request: ModelRequest, frames: Json[]) => Json[]} */
+const streamOf = ({ format, body, isList }, frames) => (isList ? frames : [...format.streamOf(frames, body)]);

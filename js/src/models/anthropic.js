@@ -1,5 +1,6 @@
 // Anthropic's Messages API. A stream is stored as its events, but each content block is one entry with its joined deltas.
 import { parsed } from "../json.js";
+import { isBuiltInBlock } from "./extras.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
@@ -19,16 +20,18 @@ export const anthropic = {
     return results.length > 0 ? results : [{ asks: textIn(content) }];
   }),
   joiner: () => new EventJoiner(),
+  deltas: { grows: /^\.delta\.(text|thinking|partial_json)$/, says: /^\.delta\./ },
+  eventsOf: (stream) => stream.map(namedEvent),
 
-  *eventsOf(frames) {
+  *streamOf(frames) {
     for (const { deltas, ...frame } of frames) {
       if (frame.type) {
-        yield namedEvent(frame);
+        yield frame;
         continue;
       }
-      yield namedEvent({ type: "content_block_start", ...frame });
-      for (const delta of deltas) yield namedEvent({ type: "content_block_delta", index: frame.index, delta });
-      yield namedEvent({ type: "content_block_stop", index: frame.index });
+      yield { type: "content_block_start", ...frame };
+      for (const delta of deltas) yield { type: "content_block_delta", index: frame.index, delta };
+      yield { type: "content_block_stop", index: frame.index };
     }
   },
 
@@ -41,10 +44,12 @@ export const anthropic = {
   isAnswer: ({ content }) => Array.isArray(content),
   piecesOf: ({ content }) => objectsIn(content).flatMap(piecesIn),
   callsOf: ({ content }) => objectsIn(content).filter(({ type }) => type === "tool_use").map(({ id, name, input, json }) => ({ id, name, args: json || JSON.stringify(input) })),
-  usageOf: ({ model, usage }) => ({
-    model, inputTokens: sum(usage?.input_tokens, usage?.cache_read_input_tokens, usage?.cache_creation_input_tokens), outputTokens: usage?.output_tokens,
-    reasoningTokens: usage?.output_tokens_details?.thinking_tokens, cachedInputTokens: usage?.cache_read_input_tokens, cacheWriteInputTokens: usage?.cache_creation_input_tokens,
-  }),
+  // Compaction and advisors are only in the iterations.
+  usageOf: ({ model, usage }) => objectsIn(usage?.iterations?.length > 0 ? usage.iterations : [usage ?? {}]).map((used, at, { length }) => ({
+    model: used.model ?? model, inputTokens: sum(used.input_tokens, used.cache_read_input_tokens, used.cache_creation_input_tokens), outputTokens: used.output_tokens,
+    reasoningTokens: at === length - 1 ? usage?.output_tokens_details?.thinking_tokens : undefined,
+    cachedInputTokens: used.cache_read_input_tokens, cacheWriteInputTokens: used.cache_creation_input_tokens,
+  })),
 };
 
 /** blockOf applies the deltas of a stored block. `json` is the input of a call as the model has written it. @param {Json} frame */
@@ -67,6 +72,7 @@ function blockOf({ content_block, deltas }) {
  */
 function piecesIn({ type, text, thinking, signature, data }, index) {
   if (type === "text" || type === "text_delta") return [{ kind: "TEXT", text }];
+  if (isBuiltInBlock({ type })) return [{ kind: "TOOL" }];
   if (type === "redacted_thinking") return [{ kind: "REASONING", block: index, redacted: data }];
   return ["thinking", "thinking_delta", "signature_delta"].includes(type) ? [{ kind: "REASONING", block: index, text: thinking, signature }] : [];
 }
@@ -89,7 +95,7 @@ class EventJoiner {
     }
     if (type && type !== "ping" && type !== "content_block_stop") this.frames.push(event);
     this.isOver = type === "message_stop";
-    return [];
+    return objectsIn(event.message?.content).flatMap(piecesIn);
   }
 
   /**
@@ -104,7 +110,7 @@ class EventJoiner {
     return piecesIn(delta, index);
   }
 
-  get isComplete() {
+  isComplete() {
     return this.isOver && this.frames.some(({ type }) => type === "message_start");
   }
 }

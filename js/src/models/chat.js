@@ -1,6 +1,6 @@
-// Chat Completions, from OpenAI and from the many servers that copy it. A stream is stored as one chunk.
+// Chat Completions, from OpenAI and from the many servers that copy it. A stream is joined into one chunk.
 import { isObject } from "../json.js";
-import { emptyObject, objectsIn, overlay, textIn } from "./format.js";
+import { emptyObject, objectsIn, outputOf, overlay, textIn } from "./format.js";
 import { dataEvent, done } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
@@ -19,16 +19,22 @@ export const chat = {
   inputsOf: ({ messages }) => objectsIn(messages).filter(({ role }) => ["user", "tool", "function"].includes(role))
     .map(({ role, content, tool_call_id }) => (role === "user" ? { asks: textIn(content) } : { answers: tool_call_id, result: textIn(content) })),
   joiner: () => new ChunkJoiner(),
+  deltas: {
+    grows: /^\.choices\.(text|logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$/,
+    counts: /^\.(obfuscation|p|created|usage|choices\.delta\.token_id)$/,
+    lanes: /^\.choices(\.delta\.tool_calls)?\.index$/,
+    says: /^\.choices\.(?!\w*(finish_reason|filter_results))/,
+  },
+  eventsOf: (stream) => [...stream, done].map(dataEvent),
 
-  *eventsOf([{ choices, usage, ...head }], request) {
+  *streamOf([{ choices, usage, ...head }], request) {
     // A program that has not asked for the chunk with the usage does not expect one without choices.
     const isApart = Boolean(request.stream_options?.include_usage);
     for (const [at, { index, delta, logprobs, ...end }] of choices.entries()) {
-      for (const [n, part] of deltasOf(delta).entries()) yield dataEvent({ ...head, choices: [{ index, delta: part, logprobs: n === 0 ? logprobs : null, finish_reason: null }] });
-      yield dataEvent({ ...head, choices: [{ index, delta: {}, ...end }], usage: usage && (isApart || at < choices.length - 1) ? undefined : usage });
+      for (const [n, part] of deltasOf(delta).entries()) yield { ...head, choices: [{ index, delta: part, logprobs: n === 0 ? logprobs : null, finish_reason: null }] };
+      yield { ...head, choices: [{ index, delta: {}, ...end }], usage: usage && (isApart || at < choices.length - 1) ? undefined : usage };
     }
-    if (usage && isApart) yield dataEvent({ ...head, choices: [], usage });
-    yield dataEvent(done);
+    if (usage && isApart) yield { ...head, choices: [], usage };
   },
 
   bodyOf: ([chunk]) => ({ ...chunk, choices: objectsIn(chunk.choices).map(({ delta }) => ({ message: delta })) }),
@@ -37,11 +43,12 @@ export const chat = {
   callsOf: ({ choices }) => objectsIn(choices[0]?.message?.tool_calls).map(({ id, function: called, custom }) =>
     (custom ? { id, name: custom.name, args: JSON.stringify(custom.input) } : { id, name: called?.name, args: called?.arguments })),
   usageOf: ({ model, usage, x_groq }) => {
-    const { prompt_tokens, completion_tokens, prompt_tokens_details: input, completion_tokens_details: output } = usage ?? x_groq?.usage ?? {};
-    return {
-      model, inputTokens: prompt_tokens, outputTokens: completion_tokens, reasoningTokens: output?.reasoning_tokens,
-      cachedInputTokens: input?.cached_tokens, cacheWriteInputTokens: input?.cache_write_tokens,
-    };
+    const used = usage ?? x_groq?.usage ?? {}, { completion_tokens: output, total_tokens: total, prompt_tokens_details: details } = used;
+    const input = used.prompt_audio_seconds ? total - output : used.prompt_tokens; // Mistral counts audio only in the total
+    return [{
+      model, inputTokens: input, outputTokens: outputOf(input, output, total), totalTokens: total, reasoningTokens: used.completion_tokens_details?.reasoning_tokens,
+      cachedInputTokens: details?.cached_tokens ?? used.prompt_cache_hit_tokens ?? used.cached_tokens ?? used.num_cached_tokens, cacheWriteInputTokens: details?.cache_write_tokens,
+    }];
   },
 };
 
@@ -53,9 +60,13 @@ function deltasOf({ content, tool_calls, ...rest }) {
 
 /** @param {Json | undefined} message or a delta @returns {Piece[]} */
 function piecesIn(message) {
-  const { reasoning_content, reasoning, reasoning_text, content, refusal, audio } = message ?? {};
-  const thinking = objectsIn(content).map((part) => textIn(part.thinking)).join("");
-  return [{ kind: "REASONING", text: reasoning_content || reasoning || reasoning_text || thinking }, { kind: "TEXT", text: textIn(content) || refusal || audio?.transcript }];
+  const { reasoning_content, reasoning, reasoning_text, reasoning_details, executed_tools, content, refusal, audio } = message ?? {};
+  const details = objectsIn(reasoning_details).map(({ text, summary }) => textIn(text ?? summary)).join(""), thinking = objectsIn(content).map((part) => textIn(part.thinking)).join("");
+  return [
+    { kind: "REASONING", text: reasoning_content || reasoning || reasoning_text || details || thinking },
+    ...objectsIn(executed_tools).map(({ index }) => /** @type {Piece} */ ({ kind: "TOOL", block: index })),
+    { kind: "TEXT", text: textIn(content) + textIn(refusal) + textIn(audio?.transcript) },
+  ];
 }
 
 class ChunkJoiner {
@@ -87,9 +98,13 @@ class ChunkJoiner {
     return [{ ...this.#head, choices }];
   }
 
-  /** An answer with audio has no finish_reason. */
-  get isComplete() {
-    return this.#choices.size > 0 && [...this.#choices.values()].every(({ choice, delta }) => choice.finish_reason || delta.audio?.expires_at);
+  /**
+   * Some servers send no finish_reason. A gateway can add `[DONE]` to half an answer, but not the usage that the request asks for.
+   * @type {import("./format.js").Joiner["isComplete"]}
+   */
+  isComplete(request, isDone) {
+    const hasEnd = isDone && Boolean(this.#head.usage || !request.stream_options?.include_usage);
+    return this.#choices.size > 0 && (hasEnd || [...this.#choices.values()].every(({ choice, delta }) => choice.finish_reason || delta.audio?.expires_at));
   }
 }
 

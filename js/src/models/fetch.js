@@ -5,6 +5,7 @@ import { followsAwait, isBound } from "../runtime/current.js";
 import { beforeAgents } from "../runtime/working-agents.js";
 import { stepOptionsOf } from "../steps/arguments.js";
 import { warnOnce } from "../warnings.js";
+import { readRetrieval } from "./background.js";
 import { bound, callerOf, endedText, marksOf, warnIfUnbound } from "./binding.js";
 import { mistake, tooLate } from "./failure.js";
 import { ModelCall } from "./model-call.js";
@@ -46,7 +47,7 @@ function fetchWith(taker, options) {
     if (caller?.scope.outer?.isModelCall) return send(given);
     if (addressOf(input).format) warnIfUnbound(caller);
     if (!caller) return send(given);
-    const { steps, scope } = caller, { request, init, isUnread } = await readRequest(input, given);
+    const { steps, scope } = caller, { request = readRetrieval(steps, input, given), init, isUnread } = await readRequest(input, given);
     if (isUnread && !scope.outer) return mistake("durableFetch cannot store this API of Bedrock, so a new host would get another answer. Call it inside run.step, or use Anthropic's Messages without a stream");
     if (!request) return send(init);
     if (steps.globalHooks && taker !== "fetchFor") followQueues(); // the agent can have imported one

@@ -4,7 +4,7 @@ import { isObject } from "../json.js";
 
 /**
  * @typedef {Object} Piece something that the model says
- * @property {Kind} kind
+ * @property {Kind | "TOOL"} kind `TOOL` marks the place of the call of a built-in tool
  * @property {unknown} [text]
  * @property {string | number} [block] a piece of another block begins another message
  * @property {string} [signature] of Anthropic's thinking
@@ -15,7 +15,7 @@ import { isObject } from "../json.js";
  * @typedef {Object} Joiner joins the frames of one stream
  * @property {(frame: Json) => Piece[]} add
  * @property {Json[]} frames what is stored of the frames so far
- * @property {boolean} isComplete whether the answer has its end
+ * @property {(request: Json, isDone: boolean) => boolean} isComplete whether the answer has its end. `isDone`: the stream has ended with `[DONE]`
  * @property {boolean} [isOver] whether nothing can follow
  *
  * @typedef {Object} Format
@@ -26,12 +26,14 @@ import { isObject } from "../json.js";
  * @property {(request: Json) => Input[]} inputsOf
  * @property {string[]} [echoes] the members of a request that the answer repeats
  * @property {() => Joiner} joiner
- * @property {(frames: Json[], request: Json) => Iterable<string>} eventsOf rebuilds a stream from joined frames
+ * @property {import("./sent.js").DeltaForm} deltas
+ * @property {(frames: Json[], request: Json) => Iterable<Json>} streamOf rebuilds a stream from joined frames, for a record without `sent`
+ * @property {(stream: Json[]) => string[]} eventsOf
  * @property {(frames: Json[]) => Json} bodyOf returns as much of the answer without a stream as the next functions read
  * @property {(body: Json) => boolean} isAnswer
  * @property {(body: Json) => Piece[]} piecesOf
  * @property {(body: Json) => Call[]} callsOf
- * @property {(body: Json) => import("../../index.js").Usage} usageOf
+ * @property {(body: Json) => import("../../index.js").Usage[]} usageOf one entry for each pass of a model
  */
 
 /** objectsIn returns the objects of a list. Anything else has none. @param {unknown} list */
@@ -42,6 +44,14 @@ export const textIn = (content) => (typeof content === "string" ? content : obje
 
 /** sum adds the counts that a provider has reported. @param {...unknown} counts */
 export const sum = (...counts) => (counts.some(Number.isFinite) ? counts.reduce((/** @type {number} */ total, count) => total + (Number(count) || 0), 0) : undefined);
+
+/**
+ * outputOf returns the tokens of an answer. Some servers count reasoning only in the total.
+ * @param {number | undefined} input
+ * @param {number | undefined} output
+ * @param {number | undefined} total
+ */
+export const outputOf = (input, output, total) => (Number(total) > (sum(input, output) ?? Infinity) ? Number(total) - (input ?? 0) : output);
 
 /** emptyObject returns an object for members with any name, also `__proto__`. @returns {Json} */
 export const emptyObject = () => Object.create(null);

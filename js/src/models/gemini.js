@@ -1,11 +1,12 @@
-// Google's Gemini API, also on Vertex AI. A stream is stored as one response.
+// Google's Gemini API, also on Vertex AI. A stream is joined into one response.
 import { canonical } from "../json.js";
+import { isBuiltInPart } from "./extras.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
 import { dataEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
 /** The members of a candidate whose lists each chunk continues. */
-const continued = ["citationMetadata", "logprobsResult"];
+const continued = ["citationMetadata", "logprobsResult", "groundingMetadata", "urlContextMetadata"];
 
 /** @type {Format} */
 export const gemini = {
@@ -15,17 +16,22 @@ export const gemini = {
   accepts: (request) => "contents" in request,
   inputsOf,
   joiner: () => new ChunkJoiner(),
-  eventsOf: ([response]) => chunksOf(response).map(dataEvent),
+  deltas: { grows: /^\.candidates\.content\.parts\.text$/, counts: /^\.(usageMetadata|createTime)$/, lanes: /^\.candidates\.index$/, says: /^\.candidates\.(?!safetyRatings)/ },
+  eventsOf: (stream) => stream.map(dataEvent),
+  streamOf: ([response]) => chunksOf(response),
   bodyOf: ([response]) => response,
   isAnswer: (body) => "candidates" in body || "promptFeedback" in body || "usageMetadata" in body,
   piecesOf: ({ candidates }) => partsOf(candidates?.[0]).map(pieceOf),
-  // Vertex AI can stream arguments as JSON paths. Such calls reach the library, but not the conversation.
+  // Records of e089cd4c can have calls in pieces. These are not in the conversation.
   callsOf: ({ candidates }) => partsOf(candidates?.[0]).flatMap(({ functionCall: call }) =>
     (call?.name && !call.willContinue && !call.partialArgs ? [{ id: call.id, name: call.name, args: JSON.stringify(call.args ?? {}) }] : [])),
-  usageOf: ({ modelVersion, usageMetadata: usage }) => ({
-    model: modelVersion, inputTokens: sum(usage?.promptTokenCount, usage?.toolUsePromptTokenCount), outputTokens: sum(usage?.candidatesTokenCount, usage?.thoughtsTokenCount),
-    reasoningTokens: usage?.thoughtsTokenCount, cachedInputTokens: usage?.cachedContentTokenCount,
-  }),
+  usageOf({ modelVersion, usageMetadata: usage }) {
+    const input = sum(usage?.promptTokenCount, usage?.toolUsePromptTokenCount), total = usage?.totalTokenCount;
+    return [{
+      model: modelVersion, inputTokens: input, outputTokens: total ? total - (input ?? 0) : sum(usage?.candidatesTokenCount, usage?.thoughtsTokenCount), totalTokens: total,
+      reasoningTokens: usage?.thoughtsTokenCount, cachedInputTokens: usage?.cachedContentTokenCount,
+    }];
+  },
 };
 
 /** @type {Format["inputsOf"]} */
@@ -49,7 +55,7 @@ function inputsOf(request) {
 const partsOf = (candidate) => objectsIn(candidate?.content?.parts);
 
 /** @param {Json} part @returns {Piece} */
-const pieceOf = ({ thought, text }) => ({ kind: thought ? "REASONING" : "TEXT", text });
+const pieceOf = (part) => ({ kind: isBuiltInPart(part) ? "TOOL" : part.thought ? "REASONING" : "TEXT", text: part.text });
 
 /** chunksOf gives each part before the calls a chunk of its own, because Google's SDK can hide a chunk that has a call. @param {Json} response */
 function chunksOf(response) {
@@ -77,6 +83,7 @@ class ChunkJoiner {
       for (const part of partsOf(next)) {
         const last = parts.at(-1);
         if (isPlainText(last) && isPlainText(part) && !last.thought === !part.thought) last.text += part.text;
+        else if (part.functionCall) addCall(parts, part);
         else parts.push({ ...part });
       }
       const longer = continued.filter((name) => candidate[name] && next[name]).map((name) => [name, withLists(candidate[name], next[name])]);
@@ -90,10 +97,32 @@ class ChunkJoiner {
     return [{ ...(candidates.length > 0 && { candidates }), ...this.#head }];
   }
 
-  get isComplete() {
+  isComplete() {
     const all = [...this.#candidates.values()];
     return Boolean(this.#head.promptFeedback?.blockReason) || (all.length > 0 && all.every(({ candidate }) => candidate.finishReason));
   }
+}
+
+/**
+ * addCall adds a call, or a piece of the last one. Vertex AI can stream arguments as values at JSON paths.
+ * @param {Json[]} parts
+ * @param {Json} part
+ */
+function addCall(parts, { functionCall: { partialArgs, ...given }, ...rest }) {
+  delete given.willContinue;
+  if (given.name) parts.push({ functionCall: given });
+  const { functionCall: call } = Object.assign(parts.findLast(({ functionCall }) => functionCall) ?? { functionCall: {} }, rest);
+  for (const { jsonPath, stringValue, numberValue, boolValue } of objectsIn(partialArgs)) {
+    const path = [...jsonPath.matchAll(/\.([^.[]+)|\[(\d+)]|\[['"](.*?)['"]]/g)].map(([, name, index, quoted]) => name ?? quoted ?? Number(index));
+    call.args = withValue(call.args, path, (before) => (typeof stringValue === "string" ? (before ?? "") + stringValue : (numberValue ?? boolValue ?? before ?? null)));
+  }
+}
+
+/** withValue returns a copy with a change at a path. @type {(holder: any, path: Array<string | number>, change: (before: any) => unknown) => unknown} */
+function withValue(holder, [key, ...rest], change) {
+  if (key === undefined) return change(holder);
+  const value = withValue(holder && Object.hasOwn(holder, key) ? holder[key] : undefined, rest, change);
+  return typeof key === "number" ? [...(holder ?? []).slice(0, key), value, ...(holder ?? []).slice(key + 1)] : { ...holder, [key]: value };
 }
 
 /**

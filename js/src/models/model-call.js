@@ -7,7 +7,9 @@ import { isJob } from "../runtime/current.js";
 import { StepFailed, textOf } from "../steps/errors.js";
 import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from "./answer.js";
 import { anthropic } from "./anthropic.js";
+import { backgroundsOf, isUnfinished } from "./background.js";
 import { earlierCallsOf } from "./earlier-calls.js";
+import { builtInResults, emitExtras, finishExtras } from "./extra-events.js";
 import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, tooLate, unanswered } from "./failure.js";
 import { digestsOf, namesIn } from "./names.js";
 import { pairingOf } from "./pairing.js";
@@ -64,7 +66,7 @@ export class ModelCall {
     this.#request = request;
     this.#send = send;
     this.#settings = settings;
-    this.#isSilent = settings.silent || isInTool(scope);
+    this.#isSilent = request.retrieves?.isSilent ?? (settings.silent || isInTool(scope));
   }
 
   /** @returns {Promise<Response>} */
@@ -80,7 +82,7 @@ export class ModelCall {
   /** @returns {Promise<Answer>} */
   async #step() {
     const scope = this.#scope, { format, body, streams } = this.#request, { attempts, delayMs } = this.#settings;
-    const results = closeCalls({ steps: this.#steps, scope }, format.inputsOf(body));
+    const results = [...closeCalls({ steps: this.#steps, scope }, format.inputsOf(body)), ...builtInResults(this.#steps, body)];
     const [own, setup] = await Promise.all([digestsOf(this.#request), format === anthropic ? setupIn(scope, body) : undefined, scope.ready()]);
     this.#setup = setup;
     const retry = { attempts, delayMs, when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient };
@@ -102,18 +104,14 @@ export class ModelCall {
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => abortWith(signal, stop));
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
     for (const result of results.splice(0)) this.#steps.stream(result); // the log drops one that it has
-    attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents, request.model, this.#steps.expectedModels);
+    if (!request.retrieves) attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents, request.model, this.#steps.expectedModels);
     try {
-      const speaker = this.#isSilent ? undefined : new Speaker(attempt), { model } = request;
-      if (this.#settings.storeInstructions) await attempt.storeInstructions({ model, ...request.body });
+      if (this.#settings.storeInstructions && !request.retrieves) await attempt.storeInstructions({ model: request.model, ...request.body });
       stop.signal.throwIfAborted();
       const response = await this.#send(stop.signal);
       if (!response.ok) throw await refusalOf(response);
       if (isEventStream(request, response)) this.#open(keptHeaders(response));
-      const answer = await readAnswer(request, response, attempt.step, speaker, speaker && pairingOf(this.#steps).unanswered, () => earlierCallsOf(this.#steps));
-      if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
-      if (request.format === anthropic) speaker?.sign(await signedIn(this.#scope, request.body, bodyOf(request, answer)));
-      if (speaker) Object.assign(answer, { model, messageId: attempt.id });
+      const answer = await (request.retrieves ? this.#retrieve(attempt, response, request.retrieves) : this.#read(attempt, response));
       this.#own = JSON.parse(JSON.stringify({ ...answer, headers: this.#head ?? answer.headers, signedWith: this.#setup, ...attempt.mark }));
       return attempt.fitted(/** @type {Answer} */ (this.#own));
     } catch (error) {
@@ -121,6 +119,42 @@ export class ModelCall {
     } finally {
       clearTimeout(timer);
       for (const end of unfollow) end();
+    }
+  }
+
+  /** read puts an answer into the conversation. @param {Attempt} attempt @param {Response} response */
+  async #read(attempt, response) {
+    const request = this.#request, steps = this.#steps, { model } = request, speaker = this.#isSilent ? undefined : new Speaker(attempt);
+    const answer = await readAnswer(request, response, attempt.step, speaker, speaker && pairingOf(steps).unanswered, () => earlierCallsOf(steps));
+    if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
+    const body = bodyOf(request, answer), calls = callsIn(request, answer);
+    if (isUnfinished(answer.body)) {
+      const background = { id: body.id, model, isSilent: this.#isSilent };
+      backgroundsOf(steps).set(body.id, background);
+      return { ...answer, background };
+    }
+    if (!speaker) return answer;
+    const extras = emitExtras({ steps, attempt, speaker }, request, body, calls.map(({ id }) => id));
+    speaker.call(calls);
+    if (request.format === anthropic) speaker.sign(await signedIn(this.#scope, request.body, body));
+    return { ...answer, ...extras, model, messageId: attempt.id };
+  }
+
+  /**
+   * retrieve shows and counts a response only the first time that it has its end.
+   * @param {Attempt} attempt
+   * @param {Response} response
+   * @param {import("./background.js").Background} background
+   */
+  async #retrieve(attempt, response, background) {
+    const goesOn = !isEventStream(this.#request, response) && isUnfinished(await response.clone().json());
+    if (goesOn || background.hasEnded) return readAnswer(this.#request, response, { key: attempt.step.key, usage: () => {} });
+    background.hasEnded = true;
+    try {
+      return { ...(await this.#read(attempt, response)), background };
+    } catch (error) {
+      background.hasEnded = false;
+      throw error;
     }
   }
 
@@ -137,9 +171,10 @@ export class ModelCall {
 
   /** @param {Answer} answer */
   async #deliver(answer) {
-    const calls = callsIn(this.#request, answer).map((call) => ({ ...call, args: parsed(call.args), isSilent: this.#isSilent }));
+    const isNews = answer.background ? answer.background.hasEnded : !this.#request.retrieves;
+    const calls = (isNews ? callsIn(this.#request, answer) : []).map((call) => ({ ...call, args: parsed(call.args), isSilent: this.#isSilent }));
     for (const call of calls) pairingOf(this.#steps).add(call);
-    await expectCalls(this.#scope, calls).finally(this.#scope.keepRun());
+    await finishExtras(this.#steps, this.#request, answer).then(() => expectCalls(this.#scope, calls)).finally(this.#scope.keepRun());
     if (this.#setup) continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer), answer.signedWith ?? this.#setup);
     if (answer.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, answer));
     const body = rebuilt(this.#request, answer);

@@ -17,6 +17,7 @@ import { responses } from "./responses.js";
  * @property {boolean} isList whether it asks for the frames of a stream as a JSON array
  * @property {Headers} headers
  * @property {AbortSignal | undefined} signal
+ * @property {import("./background.js").Background} [retrieves]
  */
 
 const formats = [chat, responses, anthropic, gemini];

@@ -1,5 +1,6 @@
-// OpenAI's Responses API. The last event of a stream has the whole answer, so only that is stored.
-import { objectsIn, textIn } from "./format.js";
+// OpenAI's Responses API. The last event of a stream has the whole answer.
+import { isBuiltInItem } from "./extras.js";
+import { objectsIn, outputOf, textIn } from "./format.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
@@ -28,8 +29,10 @@ export const responses = {
     .map(({ role, content, call_id, output }) => (role === "user" ? { asks: textIn(content) } : { answers: call_id, result: textIn(output) }))),
   echoes: ["instructions", "tools", "tool_choice", "text", "prompt", "metadata", "user", "safety_identifier", "prompt_cache_key", "input"],
   joiner: () => new EventJoiner(),
+  deltas: { grows: /^\.(delta|logprobs)$/, counts: /^\.(obfuscation|sequence_number)$/, says: /^\.(?!item_id$|\w+_index$)/, types: /(text|refusal|arguments|input|code|command|diff)\.delta$/ },
+  eventsOf: (stream) => stream.map(namedEvent),
 
-  *eventsOf([last]) {
+  *streamOf([last]) {
     const begun = { ...last.response, status: "in_progress", output: [], usage: null, incomplete_details: null };
     const events = [
       { type: "response.created", response: begun },
@@ -37,21 +40,18 @@ export const responses = {
       ...objectsIn(last.response.output).flatMap((item, at) => [...itemEvents(item, at)]),
       last,
     ];
-    for (const [sequence_number, event] of events.entries()) yield namedEvent({ ...event, sequence_number });
+    for (const [sequence_number, event] of events.entries()) yield { ...event, sequence_number };
   },
 
   bodyOf: ([last]) => last?.response ?? {},
   isAnswer: ({ output }) => Array.isArray(output),
-  piecesOf: ({ output }) => objectsIn(output).filter(({ type }) => type === "message" || type === "reasoning").flatMap(({ type, summary, content }, at) => [
-    ...objectsIn(summary).map(({ text }, part) => pieceOf(true, text, at, part)),
-    ...objectsIn(content).map(({ text, refusal }) => pieceOf(type === "reasoning", text ?? refusal, at)),
-  ]),
+  piecesOf: ({ output }) => objectsIn(output).flatMap(piecesIn),
   callsOf: ({ output }) => objectsIn(output).filter(({ type }) => type === "function_call" || type === "custom_tool_call")
     .map((item) => ({ id: item.call_id, name: item.name, args: item.arguments ?? JSON.stringify(item.input) })),
-  usageOf: ({ model, usage }) => ({
-    model, inputTokens: usage?.input_tokens, outputTokens: usage?.output_tokens, reasoningTokens: usage?.output_tokens_details?.reasoning_tokens,
-    cachedInputTokens: usage?.input_tokens_details?.cached_tokens, cacheWriteInputTokens: usage?.input_tokens_details?.cache_write_tokens,
-  }),
+  usageOf: ({ model, usage }) => [{
+    model, inputTokens: usage?.input_tokens, outputTokens: outputOf(usage?.input_tokens, usage?.output_tokens, usage?.total_tokens), totalTokens: usage?.total_tokens,
+    reasoningTokens: usage?.output_tokens_details?.reasoning_tokens, cachedInputTokens: usage?.input_tokens_details?.cached_tokens, cacheWriteInputTokens: usage?.input_tokens_details?.cache_write_tokens,
+  }],
 };
 
 /**
@@ -63,26 +63,49 @@ export const responses = {
  */
 const pieceOf = (isReasoning, text, item, part) => ({ kind: isReasoning ? "REASONING" : "TEXT", text, block: `${item}.${part}` });
 
+/** @type {(item: Json, at: number) => Piece[]} */
+function piecesIn(item, at) {
+  if (item.type !== "message" && item.type !== "reasoning") return isBuiltInItem(item) ? [{ kind: "TOOL" }] : [];
+  return [
+    ...objectsIn(item.summary).map(({ text }, part) => pieceOf(true, text, at, part)),
+    ...objectsIn(item.content).map(({ text, refusal }) => pieceOf(item.type === "reasoning", text ?? refusal, at)),
+  ];
+}
+
 class EventJoiner {
   /** @type {Json[]} */
   frames = [];
   /** @type {Json[]} */
   #items = [];
-  isComplete = false;
+  /** The types of the items that readers have got, by their indexes. @type {Map<number, string>} */
+  #shown = new Map();
   isOver = false;
 
   /** @param {Json} event */
   add(event) {
-    const { type, response } = event;
-    if (type === "response.output_item.done") this.#items.push(event);
-    if (type === "response.completed" || type === "response.incomplete") {
-      // Some servers do not repeat the output.
-      const output = response.output?.length > 0 ? response.output : this.#items.sort((a, b) => a.output_index - b.output_index).map(({ item }) => item);
-      this.frames = [{ ...event, response: { ...response, output }, sequence_number: undefined }];
-      this.isComplete = this.isOver = true;
+    const { type, item } = event, at = event.output_index ?? 0, isDone = type === "response.output_item.done";
+    if (type === "response.completed" || type === "response.incomplete") return this.#end(event);
+    if (isDone) this.#items.push(event);
+    if (item && !this.#shown.has(at) && (isDone || isBuiltInItem(item))) {
+      this.#shown.set(at, item.type);
+      return piecesIn(item, at);
     }
     const [, what] = /^response\.(output_text|refusal|reasoning_text|reasoning_summary_text)\.delta$/.exec(type) ?? [];
-    return what ? [pieceOf(what.startsWith("reasoning"), event.delta, event.output_index, event.summary_index)] : [];
+    if (!what) return [];
+    this.#shown.set(at, what.startsWith("reasoning") ? "reasoning" : "message");
+    return [pieceOf(what.startsWith("reasoning"), event.delta, at, event.summary_index)];
+  }
+
+  /** Some servers do not repeat the output. Others stream only a part of it, with other indexes. @param {Json} event */
+  #end({ response, ...event }) {
+    const output = response.output?.length > 0 ? response.output : this.#items.sort((a, b) => a.output_index - b.output_index).map(({ item }) => item);
+    this.frames = [{ ...event, response: { ...response, output }, sequence_number: undefined }];
+    this.isOver = true;
+    return objectsIn(output).filter(({ type }) => ![...this.#shown.values()].includes(type)).flatMap(piecesIn);
+  }
+
+  isComplete() {
+    return this.isOver;
   }
 }
 

@@ -9,14 +9,14 @@ export class Speaker {
   #messages = 0;
   /** @type {{ id: string, kind: string, block: unknown } | undefined} */
   #last;
+  /** The messages that have the calls of built-in tools, in their order. @type {string[]} */
+  #parents = [];
+  /** The blocks of these calls. */
+  #tools = new Set();
 
   /** @param {Attempt} attempt */
   constructor(attempt) {
     this.#attempt = attempt;
-  }
-
-  get hasSpoken() {
-    return this.#last !== undefined;
   }
 
   /**
@@ -24,9 +24,10 @@ export class Speaker {
    * @param {Piece} piece
    */
   say({ kind, block, text, signature, redacted }) {
+    if (kind === "TOOL") return this.#keepPlace(block ?? {});
     const delta = typeof text === "string" ? text : "";
     if (!delta && !signature && !redacted) return;
-    if (this.#last?.kind !== kind || this.#last.block !== block) this.#last = { id: this.#nextId(), kind, block };
+    if (this.#last?.kind !== kind || this.#last.block !== block) this.#last = { id: this.nextId(), kind, block };
     const { id } = this.#last;
     this.#attempt.say(kind, id, delta, redacted ? { "ai-sdk": { providerMetadata: { anthropic: { redactedData: redacted } } } } : undefined);
     if (signature || redacted) this.#signed.set(signature || redacted, id);
@@ -38,7 +39,7 @@ export class Speaker {
    * @param {Required<import("./format.js").Call>[]} calls
    */
   call(calls) {
-    const parentMessageId = this.#last?.kind === "TEXT" ? this.#last.id : this.#nextId();
+    const parentMessageId = this.#parent();
     for (const { id, name, args } of calls) this.#attempt.emit(...callEvents({ parentMessageId, toolCallId: id, toolCallName: name, args }));
   }
 
@@ -47,7 +48,26 @@ export class Speaker {
     for (const [signature, id] of this.#signed) this.#attempt.endWith(id, { ...metadata.get(signature) });
   }
 
-  #nextId() {
+  /** parentOfBuiltIn returns the id of the message for the next call of a built-in tool. */
+  parentOfBuiltIn() {
+    return this.#parents.shift() ?? this.#parent();
+  }
+
+  /** keepPlace gives a call its message now, because the call itself comes with the record. Later text begins another one. @param {unknown} block */
+  #keepPlace(block) {
+    if (this.#tools.has(block)) return;
+    this.#tools.add(block);
+    this.#last = { id: this.#parent(), kind: "TEXT", block: "ended" };
+    this.#parents.push(this.#last.id);
+    this.#attempt.say("TEXT", this.#last.id, "");
+  }
+
+  #parent() {
+    return this.#last?.kind === "TEXT" ? this.#last.id : this.nextId();
+  }
+
+  /** nextId returns the id for a further message of the answer. */
+  nextId() {
     return `${this.#attempt.id}-${++this.#messages}`;
   }
 }

@@ -8,16 +8,16 @@ export const done = "[DONE]";
 export const dataEvent = (frame) => `data: ${frame === done ? done : JSON.stringify(frame)}\n\n`;
 
 /** namedEvent returns an event whose name is the type of its frame. @param {Record<string, any>} frame */
-export const namedEvent = (frame) => `event: ${frame.type}\n${dataEvent(frame)}`;
+export const namedEvent = (frame) => (frame.type ? `event: ${frame.type}\n` : "") + dataEvent(frame);
 
 /**
- * framesOf yields the JSON objects of a stream, up to `[DONE]`. It throws if an event has no JSON.
+ * framesOf yields the JSON objects of a stream, and `done` if it ends with that. It throws if an event has no JSON.
  * @param {ReadableStream<Uint8Array>} body
- * @returns {AsyncGenerator<Record<string, any>, void, void>}
+ * @returns {AsyncGenerator<Record<string, any> | typeof done, void, void>}
  */
 export async function* framesOf(body) {
   for await (const { name, data } of eventsOf(body)) {
-    if (data.trim() === done) return;
+    if (data.trim() === done) return yield done;
     if (data.trim() === "" || name === "ping") continue;
     const frame = JSON.parse(data);
     if (name === "error" && !frame?.error) yield { error: frame };

@@ -46,6 +46,8 @@ export class Journal {
   usage = [];
   /** The digests of the instructions that this run has stored. @type {Set<string>} */
   told = new Set();
+  /** The keys of the events that were stored once, outside steps. @type {Set<string>} */
+  shown = new Set();
 
   /**
    * @param {Nodes} nodes
@@ -155,6 +157,7 @@ export class Journal {
     if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return; // the run's host goes on, and the events are read up to `tail`
     this.addUsage(record.usage);
     if (record.told && typeof record.instructions === "string") this.told.add(record.digest);
+    if (record.shown) this.shown.add(record.shown);
     if (record.cutOff === true) this.cutOffs++;
     if (record.released === true) this.#excused++;
     else if (!this.past.add({ record, epoch, time, joined })) return;

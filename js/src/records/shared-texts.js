@@ -40,12 +40,15 @@ export function withReferences(value, events) {
   return { [wrapper]: mapped(value, (part) => paths.has(part) && { [reference]: paths.get(part) }) };
 }
 
+/** unwrapped returns a value in which long texts can still be references. @param {any} value */
+export const unwrapped = (value) => value?.[wrapper] ?? value;
+
 /**
  * withTexts returns the value that `withReferences` has got.
  * @param {any} value
  * @param {any[]} events
  */
-export const withTexts = (value, events) => mapped(value?.[wrapper] ?? value, (part) => {
+export const withTexts = (value, events) => mapped(unwrapped(value), (part) => {
   const text = Array.isArray(part?.[reference]) && part[reference].reduce((/** @type {any} */ holder, /** @type {string} */ key) => holder?.[key], events);
   return typeof text === "string" && text;
 });

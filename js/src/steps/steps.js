@@ -506,6 +506,19 @@ export class Steps {
     this.#outbox.stream({ event: write(event), speaker: {} });
   }
 
+  /**
+   * storeOnce appends events that belong to no step, unless a host has done that with the same key. If the log refuses them, they are dropped.
+   * @param {string} key
+   * @param {Json[]} events
+   */
+  async storeOnce(key, events) {
+    const { shown, calls } = this.#journal;
+    if (shown.has(key) || this.#hold.test?.onlyReads) return;
+    shown.add(key);
+    await this.#outbox.store(() => [...events, stepRecord({ shown: key })].map(write)).catch((error) => hasCode(error, "invalid_event", "too_large") || Promise.reject(error));
+    for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") calls.add(toolCallId);
+  }
+
   async #begin() {
     if (this.globalHooks) containStrays(this.remains);
     const hold = this.#hold;

@@ -1,0 +1,34 @@
+// With `background: true`, OpenAI first answers "queued". The program then retrieves the response until it has ended.
+// Each retrieval is a step, and the first one with the end puts the answer into the conversation.
+import { perObject } from "../platform/per-object.js";
+import { unwrapped } from "../records/shared-texts.js";
+import { addressOf } from "./request.js";
+import { responses } from "./responses.js";
+/** @import { Json, ModelRequest, Steps } from "../types.js" */
+
+/** @typedef {{ id: string, model?: string, isSilent: boolean, hasEnded?: boolean }} Background a response that a run has asked for */
+
+/** backgroundsOf returns those that this host knows, by their ids. */
+export const backgroundsOf = perObject(() => /** @type {Map<string, Background>} */ (new Map()));
+
+/** @param {Json | undefined} body of an answer without a stream */
+export const isUnfinished = (body) => body?.status === "queued" || body?.status === "in_progress";
+
+/**
+ * readRetrieval returns the request, if a call of `fetch` retrieves a response that this run has begun in the background.
+ * @param {Steps} steps
+ * @param {any} input
+ * @param {RequestInit} [init]
+ * @returns {ModelRequest | undefined}
+ */
+export function readRetrieval(steps, input, init) {
+  const { url } = addressOf(input), id = /\/responses\/([^/]+)\/?$/.exec(url?.pathname ?? "")?.[1];
+  if (!url || !id || (init?.method ?? input.method ?? "GET").toUpperCase() !== "GET") return undefined;
+  // The records also have the requests inside steps that this host has skipped.
+  const known = [...steps.past.records.filter(({ step = "" }) => /(^|\/)model:/.test(step)).map(({ value }) => unwrapped(value)?.background), ...backgroundsOf(steps).values()];
+  const retrieves = known.findLast((one) => one && [one.id, encodeURIComponent(one.id)].includes(id));
+  if (!retrieves) return undefined;
+  backgroundsOf(steps).set(retrieves.id, retrieves);
+  const { model } = retrieves, streams = url.searchParams.get("stream") === "true", headers = new Headers(init?.headers ?? input.headers);
+  return { format: responses, url, body: { model, previous_response_id: id }, model, text: id, streams, isList: false, headers, signal: init?.signal ?? input.signal, retrieves };
+}

@@ -1,0 +1,124 @@
+// A stream as the provider has sent it. Only deltas of a known form are joined. All other frames stay as they came.
+import { isObject } from "../json.js";
+/** @import { Json } from "../types.js" */
+
+/**
+ * @typedef {Object} DeltaForm Each pattern takes the path of a member of a frame, without the indexes of lists: `.choices.delta.content`.
+ * @property {RegExp} grows the texts that the next delta continues, and their lists of `logprobs`
+ * @property {RegExp} [counts] bookkeeping, of which only the newest value matters
+ * @property {RegExp} [lanes] the numbers of choices and calls, whose deltas can alternate
+ * @property {RegExp} says where the model speaks. An unknown member there makes the frame unknown
+ * @property {RegExp} [types] takes the `type` of a frame. No other frame is a delta
+ * @typedef {{ holder: Json, name: string, grows: boolean }} Slot a member in which deltas of one kind differ
+ */
+
+/** Servers repeat these beside each delta. */
+const labels = /\.(role|id|type|index|format|channel|closed|thought)$/;
+
+/** The only member of a reference. It has the path of an equal value in the joined answer. */
+const reference = "runlog.same";
+
+/** A shorter value is no longer than its reference. */
+const shortChars = 50;
+
+/** A stream that adds more to its record is rebuilt from the joined answer. */
+const mostBytes = 400_000;
+
+/** Sent collects the frames of one stream. */
+export class Sent {
+  /** @type {Json[]} */
+  frames = [];
+  #form;
+  /** The delta that each lane can continue. @type {Map<string, { kind: string, slots: Slot[] }>} */
+  #open = new Map();
+
+  /** @param {DeltaForm} form */
+  constructor(form) {
+    this.#form = form;
+  }
+
+  /** @param {Json} given */
+  add(given) {
+    const frame = JSON.parse(JSON.stringify(given)), delta = deltaIn(frame, this.#form), last = delta && this.#open.get(delta.lane);
+    if (!last || last.kind !== delta.kind) {
+      this.frames.push(frame);
+      return void (delta ? this.#open.set(delta.lane, delta) : this.#open.clear());
+    }
+    for (const [at, { holder, name, grows }] of last.slots.entries()) {
+      const value = delta.slots[at].holder[name];
+      if (grows && Array.isArray(value)) holder[name].push(...value);
+      else holder[name] = grows ? holder[name] + value : value;
+    }
+  }
+}
+
+/**
+ * deltaIn reads a frame, if that is a delta of the known form. Two deltas have the same kind if they differ only in their slots.
+ * @param {Json} frame
+ * @param {DeltaForm} form
+ */
+function deltaIn(frame, form) {
+  if (form.types?.test(frame.type) === false) return undefined;
+  const slots = /** @type {Slot[]} */ ([]), kind = /** @type {unknown[]} */ ([]), grown = new Set();
+  let lane = "";
+  /** @type {(holder: Json, outer: string) => boolean} */
+  const isKnown = (holder, outer) => Object.entries(holder).every(([name, value]) => {
+    const path = Array.isArray(holder) ? outer : `${outer}.${name}`, isEmpty = value === null || value.length === 0;
+    const grows = !isEmpty && !Array.isArray(holder) && form.grows.test(path) && (path.includes(".logprobs") ? Array.isArray(value) : typeof value === "string");
+    kind.push([name]);
+    if (grows || form.counts?.test(path)) {
+      slots.push({ holder, name, grows });
+      return !grows || grown.size < grown.add(path).size;
+    }
+    if (!isEmpty && typeof value === "object") return isKnown(value, path);
+    kind.push(value);
+    if (form.lanes?.test(path)) lane += ` ${value}`;
+    return isEmpty || !form.says.test(path) || labels.test(path);
+  });
+  return isKnown(frame, "") && grown.size > 0 ? { kind: JSON.stringify(kind), lane, slots } : undefined;
+}
+
+/**
+ * packed returns the stored form of a stream, unless it has none. A frame is stored as its changes to the frame before it:
+ * the members that are new, and then the names of those that are gone.
+ * @param {Json[]} sent
+ * @param {Json[]} joined
+ */
+export function packed(sent, joined) {
+  if (JSON.stringify(sent).includes(`"${reference}":`)) return undefined;
+  /** @type {Map<string, Array<string | number>>} */
+  const paths = new Map();
+  mapLong(joined, [], (json, path) => void paths.set(json, path));
+  const changes = sent.map((frame, at) => {
+    const before = sent[at - 1] ?? {}, isNew = (/** @type {string} */ name) => !Object.hasOwn(before, name) || JSON.stringify(frame[name]) !== JSON.stringify(before[name]);
+    return [Object.fromEntries(Object.entries(frame).filter(([name]) => isNew(name))), ...Object.keys(before).filter((name) => !Object.hasOwn(frame, name)).sort()];
+  });
+  const stored = mapLong(changes, [], (json) => (paths.has(json) ? { [reference]: paths.get(json) } : undefined));
+  return new TextEncoder().encode(JSON.stringify(stored)).length <= mostBytes ? stored : undefined;
+}
+
+/**
+ * unpacked returns the frames that `packed` has got.
+ * @param {unknown} stored
+ * @param {Json[]} joined
+ * @returns {Json[]}
+ */
+export function unpacked(stored, joined) {
+  const changes = JSON.parse(JSON.stringify(stored), (_, value) => value?.[reference]?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined) ?? value);
+  let frame = {};
+  return changes.map((/** @type {any[]} */ [members, ...gone]) => (frame = Object.fromEntries(Object.entries({ ...frame, ...members }).filter(([name]) => !gone.includes(name)))));
+}
+
+/**
+ * mapLong copies JSON, and replaces the long values for which a function returns something.
+ * @param {any} value
+ * @param {Array<string | number>} path
+ * @param {(json: string, path: Array<string | number>) => unknown} replacement
+ * @returns {any}
+ */
+function mapLong(value, path, replacement) {
+  const json = JSON.stringify(value) ?? "";
+  if (json.length <= shortChars) return value;
+  const inner = (/** @type {unknown} */ part, /** @type {string | number} */ key) => mapLong(part, [...path, key], replacement);
+  return replacement(json, path) ?? (isObject(value) ? Object.fromEntries(Object.entries(value).map(([name, part]) => [name, inner(part, name)])) : (value.map?.(inner) ?? value));
+}
