@@ -55,11 +55,11 @@ export async function readAnswer(request, response, step, speaker, taken = new S
   const whole = isEventStream(request, response) ? undefined : await response.json();
   const sent = new Sent(format.deltas);
   if (isObject(whole)) {
-    if (!isUnfinished(whole)) countTokens(step, request, whole);
+    if (!isUnfinished(request, whole)) countTokens(step, request, whole);
     if (!request.retrieves) throwErrorIn(whole); // the program expects a response that has failed in the background
     if (!format.isAnswer(whole)) throw new Error("the body is not the answer of a model");
     answer.body = whole;
-    if (!isUnfinished(whole)) for (const piece of format.piecesOf(whole)) speaker?.say(piece);
+    if (!isUnfinished(request, whole)) for (const piece of format.piecesOf(whole)) speaker?.say(piece);
   } else {
     answer.frames = await joined(request, Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body)), sent, step, speaker);
   }

@@ -11,8 +11,8 @@ import { responses } from "./responses.js";
 /** backgroundsOf returns those that this host knows, by their ids. */
 export const backgroundsOf = perObject(() => /** @type {Map<string, Background>} */ (new Map()));
 
-/** @param {Json | undefined} body of an answer without a stream */
-export const isUnfinished = (body) => body?.status === "queued" || body?.status === "in_progress";
+/** isUnfinished takes the body of an answer without a stream. @type {(request: ModelRequest, body?: Json) => boolean} */
+export const isUnfinished = (request, body) => Boolean(request.body.background) && ["queued", "in_progress"].includes(body?.status);
 
 /**
  * readRetrieval returns the request, if a call of `fetch` retrieves a response that this run has begun in the background.
@@ -30,5 +30,5 @@ export function readRetrieval(steps, input, init) {
   if (!retrieves) return undefined;
   backgroundsOf(steps).set(retrieves.id, retrieves);
   const { model } = retrieves, streams = url.searchParams.get("stream") === "true", headers = new Headers(init?.headers ?? input.headers);
-  return { format: responses, url, body: { model, previous_response_id: id }, model, text: id, streams, isList: false, headers, signal: init?.signal ?? input.signal, retrieves };
+  return { format: responses, url, body: { model, previous_response_id: id, background: true }, model, text: id, streams, isList: false, headers, signal: init?.signal ?? input.signal, retrieves };
 }

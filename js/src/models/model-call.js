@@ -128,7 +128,7 @@ export class ModelCall {
     const answer = await readAnswer(request, response, attempt.step, speaker, speaker && pairingOf(steps).unanswered, () => earlierCallsOf(steps));
     if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
     const body = bodyOf(request, answer), calls = callsIn(request, answer);
-    if (isUnfinished(answer.body)) {
+    if (isUnfinished(request, answer.body)) {
       const background = { id: body.id, model, isSilent: this.#isSilent };
       backgroundsOf(steps).set(body.id, background);
       return { ...answer, background };
@@ -147,7 +147,7 @@ export class ModelCall {
    * @param {import("./background.js").Background} background
    */
   async #retrieve(attempt, response, background) {
-    const goesOn = !isEventStream(this.#request, response) && isUnfinished(await response.clone().json());
+    const goesOn = !isEventStream(this.#request, response) && isUnfinished(this.#request, await response.clone().json());
     if (goesOn || background.hasEnded) return readAnswer(this.#request, response, { key: attempt.step.key, usage: () => {} });
     background.hasEnded = true;
     try {

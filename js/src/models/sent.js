@@ -65,17 +65,24 @@ function deltaIn(frame, form) {
   const isKnown = (holder, outer) => Object.entries(holder).every(([name, value]) => {
     const path = Array.isArray(holder) ? outer : `${outer}.${name}`, isEmpty = value === null || value.length === 0;
     const grows = !isEmpty && !Array.isArray(holder) && form.grows.test(path) && (path.includes(".logprobs") ? Array.isArray(value) : typeof value === "string");
-    kind.push([name]);
+    kind.push([name, grows]);
     if (grows || form.counts?.test(path)) {
       slots.push({ holder, name, grows });
       return !grows || grown.size < grown.add(path).size;
     }
+    if (Array.isArray(value) && form.grows.test(`${path}.text`)) joinParts(value);
     if (!isEmpty && typeof value === "object") return isKnown(value, path);
     kind.push(value);
     if (form.lanes?.test(path)) lane += ` ${value}`;
     return isEmpty || !form.says.test(path) || labels.test(path);
   });
   return isKnown(frame, "") && grown.size > 0 ? { kind: JSON.stringify(kind), lane, slots } : undefined;
+}
+
+/** joinParts joins the neighbours in a list that differ only in their `text`. One frame can have several deltas. @param {any[]} parts */
+function joinParts(parts) {
+  const kindOf = (/** @type {any} */ part) => typeof part?.text === "string" && Object.keys(part).every((name) => name === "text" || labels.test(`.${name}`)) && JSON.stringify({ ...part, text: "" });
+  for (let at = parts.length - 1; at > 0; at--) if (kindOf(parts[at]) && kindOf(parts[at]) === kindOf(parts[at - 1])) parts[at - 1].text += parts.splice(at, 1)[0].text;
 }
 
 /**

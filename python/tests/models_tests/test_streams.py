@@ -197,8 +197,7 @@ def test_streamed_arguments_of_vertex_in_an_array() -> None:
     sent = httpx.Request("POST", "http://127.0.0.1/m:streamGenerateContent", json={"contents": []})
     stored = receive(request := model_request(sent, sent.content), json.dumps(frames).encode(), random.Random(0))
     assert [call.arguments for call in calls_in(request, stored)] == ['{"to":[{"city":"Oslo"}],"n":2}']
-    [chunk] = json.loads(reply_of(request, stored).content)
-    assert [part["functionCall"] for part in chunk["candidates"][0]["content"]["parts"]] == calls
+    assert json.loads(reply_of(request, stored).content) == frames
 
 
 @pytest.mark.parametrize("stream", [True, False])
@@ -221,4 +220,5 @@ async def test_thinking_comes_back_only_in_its_place(
     provider = httpx2.MockTransport(lambda _: httpx2.Response(200, headers=headers, content=body))
     await stage.turn(providers.behind(lambda _: DurableTransport(provider)).agent("anthropic", stream=stream))
     history = (await stage.turn(lambda run: history_for(run, "anthropic"))).result
-    assert history["messages"][1]["content"] == (texts if has_search else content)
+    said = [block for one in history["messages"] if one["role"] == "assistant" for block in one["content"]]
+    assert said == ([texts[0], content[2] | {"type": "tool_use"}, texts[1]] if has_search else content)

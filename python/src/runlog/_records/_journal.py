@@ -50,6 +50,8 @@ class Journal:
     """The tokens of each model call of this run, on all hosts."""
     told: set[str] = field(default_factory=set)
     """The digests of the instructions that this run has stored."""
+    shown: set[str] = field(default_factory=set)
+    """The keys of the events that were stored once, outside steps."""
     takeovers: int = 0
     """The number of hosts in a row that died without finishing a step."""
     cut_offs: int = 0
@@ -225,6 +227,8 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
             journal.usage += _tokens_in(record)
         if "told" in record and "instructions" in record:
             journal.told.add(str(record.get("digest")))
+        if "shown" in record:
+            journal.shown.add(str(record["shown"]))
         if name := journal.note_record(record, offset):
             journal.scopes[scope_of(name)].append((record, its_epoch, time))
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere

@@ -9,11 +9,13 @@ from typing import Any
 
 from .._errors import describe
 from .._events import Json
+from ._background import is_unfinished
 from ._display import Display
 from ._failures import Reply, ids_in, refusal, reported, unanswered
 from ._request import ModelRequest
+from ._sent import Sent, packed, unpacked
 from ._sse import Event, Events
-from ._wire import Call
+from ._wire import Call, Wire, objects_in, sum_of
 
 _MAX_ERROR_BYTES = 1 << 20
 
@@ -24,6 +26,9 @@ class Reception:
     def __init__(self, request: ModelRequest, status: int, headers: Mapping[str, str], display: Display) -> None:
         self.wire = request.wire(request.body, display)
         self.wants_more = True
+        self.is_news = not request.retrieves
+        """Whether the answer is shown and counted. One from the background is, the first time that it has its end."""
+        self._sent = Sent(self.wire.deltas)
         self._request, self._status, self._headers = request, status, headers
         self._is_refusal = not 200 <= status < 300
         self._events: Events | None = None
@@ -39,6 +44,7 @@ class Reception:
             # Gateways send all kinds of content types, so the first character decides.
             if self._content[:1000].lstrip(codecs.BOM_UTF8 + b" \t\r\n")[:1] in b"{[":
                 return
+            self._begin(has_end=True)
             self._events, piece = Events(), bytes(self._content)
         with self._reading():
             self._take_events(self._events.feed(piece))
@@ -54,21 +60,34 @@ class Reception:
         with self._reading():
             stored = {"format": self.wire.name, "headers": ids_in(self._headers), **self._answer()}
             stored |= {"echoed": echoed} if (echoed := self._remove_echoes(stored)) else {}
+            if (frames := stored.get("frames")) and self._sent.frames != [*self.wire.replay(frames)]:
+                stored["sent"] = packed(self._sent.frames, frames)
             # Each host must be able to read what is stored.
             reply_of(self._request, stored)
             if not all(isinstance(call.name, str) and call.name for call in calls_in(self._request, stored)):
                 raise ValueError("a call has no name")
         return stored
 
-    def tokens(self) -> Json:
+    def tokens(self) -> list[Json]:
         """Returns the usage of the attempt. It is empty if the provider has not begun to answer."""
         try:
-            known = self.wire.tokens()
+            return [*filter(None, map(self._valid, self.wire.tokens()))] if self.is_news else []
         except (AttributeError, TypeError):  # that must not cost the answer
-            return {}
-        counts = {name: count for name, count in known.items() if type(count) is int and count >= 0}
+            return []
+
+    def _valid(self, known: Json) -> Json:
+        total = known.get("totalTokens") or sum_of(known["inputTokens"], known["outputTokens"])
+        counts = {name: n for name, n in (known | {"totalTokens": total}).items() if type(n) is int and n >= 0}
         model = known["model"] if known["model"] and isinstance(known["model"], str) else self._request.model
         return {"provider": self.wire.provider, "model": model, **counts} if counts else {}
+
+    def _begin(self, *, has_end: bool) -> None:
+        background = self._request.retrieves or {}
+        self.is_news = has_end and not background.get("hasEnded")
+        if self.is_news:
+            background["hasEnded"] = True
+        else:
+            self.wire.display = Display()
 
     def _answer(self) -> Json:
         if self._events:
@@ -76,9 +95,11 @@ class Reception:
                 self._take_events(self._events.feed(b"\n\n"))
         elif isinstance(body := json.loads(self._content), list):
             for frame in body:
-                self.wire.take(self._checked(frame))
+                self._take(frame)
         else:
-            self.wire.take_whole(self._checked(body))
+            self._begin(has_end=not is_unfinished(self._request.body, body))
+            # The program expects a response that has failed in the background.
+            self.wire.take_whole(body if self._request.retrieves else self._checked(body))
             return {"body": body}
         if not self.wire.is_complete():
             raise unanswered(self._request, "the answer of the provider has ended before it was complete")
@@ -87,7 +108,7 @@ class Reception:
     def _remove_echoes(self, stored: Json) -> list[str]:
         echo = _echo_in(stored) if self.wire.echoes else {}
         names = [name for name in self.wire.echoes if name in echo and name in self._request.body]
-        echo.update(dict.fromkeys(names))
+        _set_echoes([echo, *(frame.get("response") for frame in self._sent.frames)], names, {})
         return names
 
     def _take_events(self, events: Iterable[Event]) -> None:
@@ -99,7 +120,11 @@ class Reception:
                 frame = json.loads(data)
                 if self.wire.has_event_names and name:
                     frame.setdefault("type", name)
-                self.wire.take(self._checked(frame))
+                self._take(frame)
+
+    def _take(self, frame: Json) -> None:
+        self._sent.add(self._checked(frame))
+        self.wire.take(frame)
 
     def _checked(self, frame: Json) -> Json:
         if error := self.wire.error_in(frame):
@@ -118,29 +143,41 @@ class Reception:
 def reply_of(request: ModelRequest, stored: Json) -> Reply:
     """Returns the HTTP answer for the value of a step."""
     wire, stored = request.wire(request.body), copy.deepcopy(stored)
-    for name in stored.get("echoed", ()):
-        _echo_in(stored)[name] = request.body.get(name)
+    joined, sent = stored.get("frames"), stored.get("sent")
+    stream = [] if not joined else unpacked(sent, joined) if sent else [*wire.replay(joined)]
+    responses = [stored.get("body"), *(frame.get("response") for frame in stream)]
+    _set_echoes(responses, stored.get("echoed", []), request.body)
     # This JSON is ASCII. The SDK of Google would split a line at U+2028.
     if "body" in stored or request.wants_array:
         kind = "application/json"
-        text = json.dumps(stored["body"] if "body" in stored else [*wire.replay(stored["frames"])])
+        text = json.dumps(stored.get("body", stream))
     else:
         kind = "text/event-stream; charset=utf-8"
-        text = "".join(_event_of(frame, has_name=wire.has_event_names) for frame in wire.replay(stored["frames"]))
+        text = "".join(_event_of(frame, has_name=wire.has_event_names) for frame in stream)
         text += f"data: {wire.last_event}\n\n" if wire.last_event else ""
     return Reply(200, stored["headers"] | {"content-type": kind}, text.encode())
 
 
-def calls_in(request: ModelRequest, stored: Json) -> list[Call]:
-    """Returns the calls in the value of a step, with the ids that they have in the log."""
+def wire_of(request: ModelRequest, stored: Json) -> Wire:
+    """Reads the value of a step."""
     wire = request.wire(request.body)
     if "body" in stored:
         wire.take_whole(stored["body"])
     for frame in wire.replay(stored["frames"]) if "frames" in stored else ():
         wire.take(frame)
-    calls = wire.calls()
+    return wire
+
+
+def calls_in(request: ModelRequest, stored: Json) -> list[Call]:
+    """Returns the calls in the value of a step, with the ids that they have in the log."""
+    calls = wire_of(request, stored).calls()
     ids = stored.get("callIds") or [call.id for call in calls]
     return [call._replace(id=id) for call, id in zip(calls, ids, strict=True)]
+
+
+def _set_echoes(responses: list[Any], names: list[str], values: Json) -> None:
+    for response in objects_in(responses):
+        response |= {name: values.get(name) for name in names if name in response}
 
 
 def _echo_in(stored: Json) -> Any:

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 
 from .._events import Json, to_text
 from ._display import SIGNED_AFTER, SIGNED_WITH
+from ._extras import is_built_in_block
+from ._sent import DeltaForm
 from ._thinking import digest_of, setup_of
 from ._wire import Call, Result, Wire, objects_in, sum_of, text_of, texts_of, update
 
@@ -16,6 +18,7 @@ class Anthropic(Wire):
     """Keeps the events of a stream, but each block as one entry with its `deltas`."""
 
     name, provider, has_event_names = "anthropic", "anthropic", True
+    deltas = DeltaForm(grows=r"^\.delta\.(text|thinking|partial_json)$", says=r"^\.delta\.")
 
     def __post_init__(self) -> None:
         self._entries: list[Json] = []
@@ -53,7 +56,7 @@ class Anthropic(Wire):
                 self.take_whole(frame["message"])  # it has the content if code at the provider calls a tool
             case kind:
                 self._entries.append(frame)
-                update(self._usage, frame.get("usage") or {})
+                self._usage |= {name: count for name, count in (frame.get("usage") or {}).items() if count is not None}
                 self.is_over |= kind == "message_stop"
 
     def take_whole(self, body: Json) -> None:
@@ -83,16 +86,21 @@ class Anthropic(Wire):
         blocks += [(entry["content_block"], entry["deltas"]) for entry in self._blocks.values()]
         return [_call_of(block, deltas) for block, deltas in blocks if block.get("type") == "tool_use"]
 
-    def tokens(self) -> Json:
-        usage = self._usage
+    def body(self) -> Json:
+        return {"content": [*(self._message["content"] or ()), *content_of([*self._blocks.values()])]}
+
+    def tokens(self) -> list[Json]:
+        """Compaction and advisors are only in the iterations."""
+        passes = [self._tokens_of(usage) for usage in objects_in(self._usage.get("iterations")) or [self._usage]]
+        passes[-1]["reasoningTokens"] = (self._usage.get("output_tokens_details") or {}).get("thinking_tokens")
+        return passes
+
+    def _tokens_of(self, usage: Json) -> Json:
         read, written = usage.get("cache_read_input_tokens"), usage.get("cache_creation_input_tokens")
-        input, output = sum_of(usage.get("input_tokens"), read, written), usage.get("output_tokens")
         return {
-            "model": self._message.get("model"),
-            "inputTokens": input,
-            "outputTokens": output,
-            "totalTokens": sum_of(input, output),
-            "reasoningTokens": (usage.get("output_tokens_details") or {}).get("thinking_tokens"),
+            "model": usage.get("model") or self._message.get("model"),
+            "inputTokens": sum_of(usage.get("input_tokens"), read, written),
+            "outputTokens": usage.get("output_tokens"),
             "cachedInputTokens": read,
             "cacheWriteInputTokens": written,
         }
@@ -102,6 +110,8 @@ class Anthropic(Wire):
         kind = part.get("type")
         if kind in ("text", "text_delta"):
             self.display.text(part.get("text"))
+        elif is_built_in_block(part):
+            self.display.tool()
         elif kind in ("thinking", "thinking_delta", "signature_delta", "redacted_thinking"):
             self.display.reasoning(part.get("thinking"), index)
             if signature := part.get("signature") or part.get("data"):
@@ -110,8 +120,7 @@ class Anthropic(Wire):
                 )
 
     def _digests_for(self, index: int) -> Json:
-        streamed = content_of([*self._blocks.values()])
-        before = [*(self._message["content"] or ()), *streamed][:index]
+        before = self.body()["content"][:index]
         messages = [*objects_in(self.request["messages"]), {"role": "assistant", "content": before}]
         return {SIGNED_AFTER: digest_of(messages), SIGNED_WITH: setup_of(self.request)}
 

@@ -3,7 +3,8 @@
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import Json, as_text
+from .._events import Json, as_text, to_text
+from ._sent import DeltaForm
 from ._wire import Call, Result, Wire, objects_in, openai_tokens, text_of, texts_of, update, without
 
 _LABELS = ("role", "id", "type", "name", "format", "channel")  # providers repeat these. All other texts are deltas
@@ -14,6 +15,13 @@ class Chat(Wire):
     """Joins a stream into one chunk."""
 
     name, provider, last_event = "chat", "openai", "[DONE]"
+    deltas = DeltaForm(
+        grows=r"^\.choices\.(text|logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal"
+        r"|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$",
+        says=r"^\.choices\.(?!\w*(finish_reason|filter_results))",
+        counts=r"^\.(obfuscation|p|created|usage|choices\.delta\.token_id)$",
+        lanes=r"^\.choices(\.delta\.tool_calls)?\.index$",
+    )
 
     def __post_init__(self) -> None:
         self._head: Json = {}
@@ -44,9 +52,13 @@ class Chat(Wire):
         self.take(body | {"choices": choices})
 
     def is_complete(self) -> bool:
-        if self._has_usage_chunk() and not (self._head.get("usage") or self.is_over):
-            return False
-        return bool(self._choices) and all(choice.members.get("finish_reason") for choice in self._choices.values())
+        """Some servers send no finish_reason. A gateway can add `[DONE]` to half an answer, but not the usage."""
+        has_usage = bool(self._head.get("usage")) or not self._has_usage_chunk()
+        has_reasons = all(choice.has_ended() for choice in self._choices.values())
+        return bool(self._choices) and ((has_usage or self.is_over) if has_reasons else (has_usage and self.is_over))
+
+    def body(self) -> Json:
+        return self._head | {"choices": [{"message": choice.delta} for _, choice in sorted(self._choices.items())]}
 
     def joined(self) -> list[Json]:
         return [self._head | {"choices": [choice.joined() for _, choice in sorted(self._choices.items())]}]
@@ -62,7 +74,7 @@ class Chat(Wire):
     def calls(self) -> list[Call]:
         return [*map(_call_of, self._choices[0].calls)] if 0 in self._choices else []
 
-    def tokens(self) -> Json:
+    def tokens(self) -> list[Json]:
         return openai_tokens(self._head, "prompt", "completion")
 
     def error_in(self, frame: Json) -> Any:
@@ -76,8 +88,11 @@ class Chat(Wire):
     def _show(self, delta: Json, *, has_text: bool) -> None:
         content = delta.get("content")
         thoughts = [text for part in objects_in(content) for text in texts_of(part.get("thinking"))]  # of Mistral
-        for text in (delta.get("reasoning_content") or delta.get("reasoning"), *thoughts):
-            self.display.reasoning(text, has_text)
+        details = [one.get("text") or one.get("summary") for one in objects_in(delta.get("reasoning_details"))]
+        reasoning = delta.get("reasoning_content") or delta.get("reasoning") or delta.get("reasoning_text")
+        self.display.reasoning(reasoning or text_of(details) or text_of(thoughts), has_text)
+        for tool in objects_in(delta.get("executed_tools")):
+            self.display.tool(tool.get("index"))
         for text in (*texts_of(content), delta.get("refusal"), (delta.get("audio") or {}).get("transcript")):
             self.display.text(text)
 
@@ -96,6 +111,9 @@ class _Choice:
         _add(self.delta, without(delta, "tool_calls"))
         for call in delta.get("tool_calls") or ():
             _add(self._call_for(call), without(call, "index"))
+
+    def has_ended(self) -> bool:
+        return bool(self.members.get("finish_reason") or (self.delta.get("audio") or {}).get("expires_at"))
 
     def joined(self) -> Json:
         return self.members | {"delta": self.delta | ({"tool_calls": self.calls} if self.calls else {})}
@@ -145,7 +163,8 @@ def _extend(joined: list[Any], entries: list[Any]) -> None:
 def _continues(last: Any, entry: Json) -> bool:
     """Parts of text are deltas, as in OpenRouter's `reasoning_details`. Annotations and encrypted parts are whole."""
     is_same = isinstance(last, dict) and all(last.get(name) == entry.get(name) for name in ("type", "index"))
-    return is_same and entry.get("type") in ("text", "thinking", "reasoning.text", "reasoning.summary")
+    is_text = entry.get("type") in ("text", "thinking", "reasoning.text", "reasoning.summary")
+    return is_same and is_text and not last.get("signature")
 
 
 def _parts_of(choice: Json) -> Iterator[Json]:
@@ -178,6 +197,4 @@ def _kind_of(call: Json) -> str:
 def _call_of(call: Json) -> Call:
     kind = _kind_of(call)
     arguments = call[kind].get(_ARGUMENTS[kind]) or ""
-    if kind == "custom":
-        arguments = {"input": arguments}
-    return Call(call.get("id"), call[kind]["name"], as_text(arguments))
+    return Call(call.get("id"), call[kind]["name"], to_text(arguments) if kind == "custom" else as_text(arguments))

@@ -7,9 +7,12 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._events import Json, to_text
+from ._extras import is_built_in_part
+from ._sent import DeltaForm
 from ._wire import Call, Result, Wire, key_of, objects_in, sum_of, texts_of, update, without
 
-_GROWING = ("citationMetadata", "logprobsResult")  # each chunk adds to the lists in these members of a candidate
+# Each chunk adds to the lists in these members of a candidate.
+_GROWING = ("citationMetadata", "logprobsResult", "groundingMetadata", "urlContextMetadata")
 _PATH_STEP = re.compile(r"""\.([^.\[]+)|\[(\d+)]|\[['"](.*?)['"]]""")
 
 
@@ -17,6 +20,12 @@ class Gemini(Wire):
     """Joins a stream into one response."""
 
     name, provider = "gemini", "google"
+    deltas = DeltaForm(
+        grows=r"^\.candidates\.content\.parts\.text$",
+        says=r"^\.candidates\.(?!safetyRatings)",
+        counts=r"^\.(usageMetadata|createTime)$",
+        lanes=r"^\.candidates\.index$",
+    )
 
     def __post_init__(self) -> None:
         self._head: Json = {}
@@ -74,28 +83,32 @@ class Gemini(Wire):
             yield head | {"candidates": [index | {"content": content | {"parts": [part]}}]}
         yield response | {"candidates": [candidate | {"content": content | {"parts": parts[len(leading) :]}}]}
 
-    def calls(self) -> list[Call]:
-        calls: list[Json] = []
-        for call in (part.get("functionCall") or {} for part in _parts_of(self._candidates.get(0, {}))):
-            if call.get("name"):
-                calls.append({"id": call.get("id"), "name": call["name"], "args": {**(call.get("args") or {})}})
-            for partial in call.get("partialArgs") or ():  # Vertex AI can stream the arguments
-                _set(calls[-1]["args"], partial)
-        return [Call(call["id"], call["name"], to_text(call["args"])) for call in calls]
+    def body(self) -> Json:
+        return self.joined()[0]
 
-    def tokens(self) -> Json:
+    def calls(self) -> list[Call]:
+        calls = objects_in([part.get("functionCall") for part in _parts_of(self._candidates.get(0, {}))])
+        return [Call(call.get("id"), call["name"], to_text(call.get("args") or {})) for call in calls]
+
+    def tokens(self) -> list[Json]:
         usage = self._head.get("usageMetadata") or {}
-        return {
+        input = sum_of(usage.get("promptTokenCount"), usage.get("toolUsePromptTokenCount"))
+        output = sum_of(usage.get("candidatesTokenCount"), usage.get("thoughtsTokenCount"))
+        total = usage.get("totalTokenCount")
+        tokens = {
             "model": self._head.get("modelVersion"),
-            "inputTokens": sum_of(usage.get("promptTokenCount"), usage.get("toolUsePromptTokenCount")),
-            "outputTokens": sum_of(usage.get("candidatesTokenCount"), usage.get("thoughtsTokenCount")),
-            "totalTokens": usage.get("totalTokenCount"),
+            "inputTokens": input,
+            "outputTokens": total - (input or 0) if total else output,
+            "totalTokens": total,
             "reasoningTokens": usage.get("thoughtsTokenCount"),
             "cachedInputTokens": usage.get("cachedContentTokenCount"),
         }
+        return [tokens]
 
     def _show(self, part: Json) -> None:
-        if part.get("thought"):
+        if is_built_in_part(part):
+            self.display.tool()
+        elif part.get("thought"):
             self.display.reasoning(part.get("text"), self._texts)
         elif part.get("text"):
             self._texts += 1
@@ -118,8 +131,20 @@ def _add(joined: Json, candidate: Json) -> None:
             parts = content.setdefault("parts", [])
             if parts and _is_plain(parts[-1]) and _is_plain(part) and parts[-1].get("thought") == part.get("thought"):
                 parts[-1]["text"] += part["text"]
+            elif part.get("functionCall") is not None:
+                _add_call(parts, part)
             else:
                 parts.append({**part})
+
+
+def _add_call(parts: list[Json], part: Json) -> None:
+    """Adds a call, or a piece of the last one. Vertex AI can stream arguments as values at JSON paths."""
+    if (given := part["functionCall"]).get("name"):
+        parts.append({"functionCall": without(given, "partialArgs", "willContinue")})
+    if last := next((one for one in reversed(parts) if one.get("functionCall")), None):
+        last |= without(part, "functionCall")
+        for partial in given.get("partialArgs") or ():
+            _set(last["functionCall"].setdefault("args", {}), partial)
 
 
 def _is_plain(part: Json) -> bool:

@@ -188,6 +188,9 @@ def _likeliest(calls: list[EarlierCall], use: Use) -> list[EarlierCall]:
 
 
 def _leaves(arguments: Any) -> Counter[tuple[str, str]]:
+    with suppress(ValueError):
+        if isinstance(arguments, str) and arguments.startswith('"'):  # the free text of a custom tool
+            arguments = {"input": json.loads(arguments)}
     return Counter(_leaves_in(arguments, ""))
 
 

@@ -19,9 +19,11 @@ from .._steps._function_task import Options, perform
 from .._steps._scopes import current_framework
 from ._answer import Reception, calls_in, reply_of
 from ._anthropic import Anthropic
+from ._background import Backgrounds
 from ._caller import ADVICE, run_of_caller
 from ._display import Display
 from ._earlier_calls import EarlierCall, EarlierCalls
+from ._extra_events import ExtraEvents
 from ._failures import Reply
 from ._matching import let_equal_calls_begin
 from ._request import ModelRequest
@@ -51,6 +53,11 @@ class Exchange:
     display: Display
     reception: Reception | None = None
 
+    @property
+    def is_news(self) -> bool:
+        """Whether an answer has come that is shown and counted."""
+        return bool(self.reception and self.reception.is_news)
+
     def receive(self, status: int, headers: Mapping[str, str]) -> Reception:
         """Takes the head of the provider's answer."""
         self.reception = Reception(self.request, status, headers, self.display)
@@ -79,32 +86,25 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         await asyncio.sleep(_PAUSE)
         raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
     scopes = execution.shared(Scopes)
-    scope, is_silent = scopes.current(), settings.is_silent or scopes.is_in_tool()
+    scope, extras = scopes.current(), execution.shared(ExtraEvents)
+    is_silent = request.retrieves["isSilent"] if request.retrieves else settings.is_silent or scopes.is_in_tool()
     # A call that is part of a request has a result, also if no tool has run.
     scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
     owed = scopes.owed([one for one in request.wire(request.body).inputs() if isinstance(one, Result)])
+    results = [result_event(id, one.content, {"failed": True} if one.has_failed else None) for id, one in owed.items()]
+    results += extras.results_in(request.body)
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
     async def ask(step: Step) -> Json:
         attempt = step._work
         attempt.is_model_call = True
-        await _store_results(execution, owed)
+        await _store_results(execution, results)
         prompt = request.body.get("messages") or request.body.get("input") or request.body.get("contents")
-        attempt.mark = mark_of(execution, prompt, request.model) or {"textOnly": True}
-        if settings.stores_instructions:
+        if not request.retrieves:
+            attempt.mark = mark_of(execution, prompt, request.model) or {"textOnly": True}
+        if settings.stores_instructions and not request.retrieves:
             execution.store_instructions(attempt.name, {"model": request.model, **request.body})
-        origin = {} if is_silent else {"model": request.model, "messageId": attempt.text.id}
-        exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
-        try:
-            stored = await send(exchange) | origin
-        finally:  # the tokens of an answer that breaks off count, too
-            if exchange.reception and (tokens := exchange.reception.tokens()):
-                attempt.count(tokens)
-        _replace_repeated_ids(request.body, stored, step.key, await execution.shared(EarlierCalls).all())
-        _give_ids(request, stored, scopes.call_ids, step.key)
-        for call in () if is_silent else calls_in(request, stored):
-            attempt.call(str(call.id), call.name, call.arguments)
-        stored |= attempt.mark
+        stored = await _get(execution, request, attempt, send, is_silent=is_silent) | attempt.mark
         return stored | {"signedWith": setup} if setup else stored
 
     try:
@@ -114,7 +114,9 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
     stored = await perform(execution, name, ask, Options(backoff=settings.backoff, timeout=settings.timeout))
     if stored.get("signedWith") != setup:
         execution.shared(EarlierThinking).expect_stale(stored)
-    if calls := {str(call.id): call for call in calls_in(request, stored)}:
+    await extras.finish(request, stored)
+    is_news = stored["background"].get("hasEnded") if "background" in stored else not request.retrieves
+    if is_news and (calls := {str(call.id): call for call in calls_in(request, stored)}):
         scopes.call_ids.update(calls)
         await let_equal_calls_begin(scopes, calls.values())
         sent = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls.values()
@@ -123,11 +125,41 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
     return reply_of(request, stored)
 
 
-async def _store_results(execution: Execution, results: dict[str, Result]) -> None:
-    for id, (_, content, has_failed) in results.items():
-        if not execution.calls.get(id):
+async def _get(execution: Execution, request: ModelRequest, attempt: Attempt, send: Send, *, is_silent: bool) -> Json:
+    """Sends the request, and puts its answer into the conversation."""
+    origin = {"model": request.model, "messageId": attempt.text.id}
+    exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
+    try:
+        stored = await send(exchange)
+    except BaseException:
+        if request.retrieves and exchange.is_news:
+            request.retrieves["hasEnded"] = False
+        raise
+    finally:  # the tokens of an answer that breaks off count, too
+        for tokens in exchange.reception.tokens() if exchange.reception else ():
+            attempt.count(tokens)
+    if not exchange.is_news:
+        if not request.retrieves:
+            stored["background"] = {"id": stored["body"].get("id"), "model": request.model, "isSilent": is_silent}
+            execution.shared(Backgrounds).by_id[stored["background"]["id"]] = {**stored["background"]}
+        return stored
+    if request.retrieves:
+        stored["background"] = request.retrieves
+    _replace_repeated_ids(request.body, stored, attempt.step.key, await execution.shared(EarlierCalls).all())
+    _give_ids(request, stored, execution.shared(Scopes).call_ids, attempt.step.key)
+    if is_silent:
+        return stored
+    execution.shared(ExtraEvents).emit(attempt, exchange.display, request, stored)
+    for call in calls_in(request, stored):
+        attempt.call(str(call.id), call.name, call.arguments)
+    return stored | origin
+
+
+async def _store_results(execution: Execution, results: list[Json]) -> None:
+    for result in results:
+        if not execution.calls.get(result["toolCallId"]):
             with suppress(RunlogError):  # a parallel request has stored it, or it is too large
-                await execution.commit([result_event(id, content, {"failed": True} if has_failed else None)])
+                await execution.commit([result])
 
 
 def _replace_repeated_ids(body: Json, stored: Json, key: str, earlier: list[EarlierCall]) -> None:
@@ -143,6 +175,7 @@ def _replace_repeated_ids(body: Json, stored: Json, key: str, earlier: list[Earl
     for index, (call, name) in enumerate(_ids_in(stored.get("body") or stored.get("frames"))):
         if call.get(name) and call[name] in used:
             call[name] = f"call_{key[:16]}_{index}"
+            stored.pop("sent", None)  # it has the old id
         used.append(call.get(name))
 
 

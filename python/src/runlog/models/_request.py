@@ -25,6 +25,7 @@ _WIRES: dict[str, tuple[type[Wire], tuple[str, ...]]] = {  # by the end of a pat
 }
 _MODEL_IN_PATH = re.compile(r"/(?:models?|tunedModels|endpoints|deployments)/(?:arn:[^/]*/)?([^/:]+)")
 _BEDROCK = re.compile(r"/model/.+/(converse|converse-stream|invoke|invoke-with-response-stream)/?$")
+_RETRIEVAL = re.compile(r"/responses/([^/]+)/?$")
 _SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig|credential|^code$", re.IGNORECASE)
 _SHORTEST_SECRET = 8
 _UUID = r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}"  # its parts need not have a digit
@@ -52,6 +53,8 @@ class ModelRequest:
 
     def __init__(self, wire: type[Wire], url: Any, body: Json, secrets: Iterable[str]) -> None:
         self.wire, self.body = wire, body
+        self.retrieves: Json | None = None
+        """One of the run's `Backgrounds`."""
         in_path = _MODEL_IN_PATH.search(url.path)
         self.model = str(body.get("model") or (in_path[1] if in_path else ""))
         self.text = json.dumps([self.model, body], sort_keys=True, ensure_ascii=False)
@@ -74,7 +77,22 @@ def may_ask_model(request: Any) -> bool:
     path = str(request.url.path).rstrip("/")
     if path.endswith("/count-tokens:rawPredict"):
         return False
+    if retrieved_id(request):
+        return True
     return request.method == "POST" and (path.endswith(tuple(_WIRES)) or bool(_BEDROCK.search(path)))
+
+
+def retrieved_id(request: Any) -> str | None:
+    """Returns the id of the response that a request retrieves, if it does."""
+    return found[1] if request.method == "GET" and (found := _RETRIEVAL.search(request.url.path)) else None
+
+
+def retrieval(request: Any, background: Json) -> ModelRequest:
+    """Returns the request for a response that the run has begun in the background."""
+    body = {"model": background["model"], "previous_response_id": background["id"], "background": True}
+    asked = ModelRequest(Responses, request.url, body, _secrets_of(request, body))
+    asked.retrieves = background
+    return asked
 
 
 def is_unread(request: Any, content: bytes) -> bool:

@@ -4,6 +4,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._events import Json, to_text
+from ._extras import is_built_in_item
+from ._sent import DeltaForm
 from ._wire import Call, Result, Wire, objects_in, openai_tokens, text_of, texts_of
 
 _ENDS = ("response.completed", "response.incomplete")
@@ -21,6 +23,12 @@ class Responses(Wire):
     """Keeps the last event of a stream, because it has the whole answer."""
 
     name, provider, has_event_names = "responses", "openai", True
+    deltas = DeltaForm(
+        grows=r"^\.(delta|logprobs)$",
+        says=r"^\.(?!item_id$|\w+_index$)",
+        counts=r"^\.(obfuscation|sequence_number)$",
+        types=r"(text|refusal|arguments|input|code|command|diff)\.delta$",
+    )
     echoes = (
         *("instructions", "tools", "tool_choice", "text", "prompt", "input"),
         *("metadata", "user", "safety_identifier", "prompt_cache_key"),
@@ -56,6 +64,8 @@ class Responses(Wire):
         elif kind == "response.output_item.done":
             self._items[index] = frame["item"]
             self._show(index, frame["item"])
+        elif is_built_in_item(frame.get("item") or {}):
+            self._show(index, frame["item"])
         elif kind in _ENDS:
             self._end, self.is_over = kind, True
             if not self._response.get("output") and self._items:
@@ -83,7 +93,10 @@ class Responses(Wire):
     def calls(self) -> list[Call]:
         return [_call_of(item) for item in self._response["output"] if item.get("type") in _ARGUMENTS]
 
-    def tokens(self) -> Json:
+    def body(self) -> Json:
+        return self._response
+
+    def tokens(self) -> list[Json]:
         return openai_tokens(self._response, "input", "output")
 
     def error_in(self, frame: Json) -> Any:
@@ -99,8 +112,10 @@ class Responses(Wire):
             for part in item.get("content") or ():
                 self.display.text(part.get("text") or part.get("refusal"), index)
         elif item.get("type") == "reasoning":
-            for at, text in enumerate(texts_of(item.get("summary") or item.get("content"))):
+            for at, text in enumerate([*texts_of(item.get("summary")), text_of(item.get("content"))]):
                 self.display.reasoning(text, (index, at))
+        elif is_built_in_item(item):
+            self.display.tool()
 
 
 def _frames_of_item(item: Json) -> Iterator[Json]:
@@ -142,5 +157,5 @@ def _frames_of_text(events: str, member: str, text: str) -> tuple[Json, Json]:
 
 
 def _call_of(item: Json) -> Call:
-    arguments = item["arguments"] if item["type"] == "function_call" else to_text({"input": item["input"]})
+    arguments = item["arguments"] if item["type"] == "function_call" else to_text(item["input"])
     return Call(item.get("call_id"), item["name"], arguments)

@@ -16,11 +16,12 @@ from .._run import Run
 from .._runtime._calling import in_loop
 from .._runtime._threads import context_of_caller, in_thread
 from .._times import timeout_of
+from ._background import Backgrounds
 from ._caller import wait_for
 from ._clients import Clients
 from ._failures import ModelError, Reply, reply_to, unanswered
 from ._model_step import Exchange, Settings, answer, run_for_request
-from ._request import ModelRequest, is_unread, may_ask_model, model_request
+from ._request import ModelRequest, is_unread, may_ask_model, model_request, retrieval, retrieved_id
 from ._thinking import EarlierThinking
 
 _RETRY: Retry = {"attempts": 5, "delay": 0.5}
@@ -161,6 +162,9 @@ def _package_of(request: Any) -> Any:
 
 def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelRequest | None]:
     """Returns the request to send, and what it asks of a model."""
+    if id := retrieved_id(request):
+        background = run._execution.shared(Backgrounds).by_id.get(id)
+        return request, retrieval(request, background) if background else None
     http = _package_of(request)
     if encoding := request.headers.get("content-encoding"):
         content = http.Response(200, headers={"content-encoding": encoding}, content=content).content

@@ -9,6 +9,7 @@ from typing import Any, ClassVar, NamedTuple
 
 from .._events import Json
 from ._display import Display
+from ._sent import DeltaForm
 
 
 class Call(NamedTuple):
@@ -33,6 +34,7 @@ class Wire(ABC):
 
     name: ClassVar[str]
     provider: ClassVar[str]
+    deltas: ClassVar[DeltaForm]
     has_event_names: ClassVar[bool] = False
     last_event: ClassVar[str | None] = None
     """The data of an event that follows the last frame."""
@@ -81,15 +83,19 @@ class Wire(ABC):
 
     @abstractmethod
     def replay(self, joined: list[Json]) -> Iterator[Json]:
-        """Yields the frames of a stream from which an SDK makes the same answer as from the provider's."""
+        """Rebuilds a stream, for a record without `sent`."""
+
+    @abstractmethod
+    def body(self) -> Json:
+        """Returns the content of the complete answer, in the form that it has without a stream."""
 
     @abstractmethod
     def calls(self) -> list[Call]:
         """Returns the calls of the complete answer, without those that the provider has performed itself."""
 
     @abstractmethod
-    def tokens(self) -> Json:
-        """Returns what the provider has reported so far, with the names of AG-UI. Unknown members are None."""
+    def tokens(self) -> list[Json]:
+        """Returns the tokens so far for each pass of a model, with the names of AG-UI. Unknown members are None."""
 
     def error_in(self, frame: Json) -> Any:
         """Returns the error that a frame or a body reports in spite of the status 200."""
@@ -136,16 +142,26 @@ def sum_of(*counts: int | None) -> int | None:
     return sum(known) if known else None
 
 
-def openai_tokens(answer: Json, input: str, output: str) -> Json:
+def openai_tokens(answer: Json, input: str, output: str) -> list[Json]:
     """Is `Wire.tokens` for both APIs of OpenAI. Each has its own words for input and output."""
-    usage = answer.get("usage") or {}
+    usage = answer.get("usage") or (answer.get("x_groq") or {}).get("usage") or {}
     of_input, of_output = (usage.get(f"{side}_tokens_details") or {} for side in (input, output))
-    return {
+    read, written, total = (usage.get(f"{side}_tokens") for side in (input, output, "total"))
+    if total and usage.get("prompt_audio_seconds"):  # Mistral counts audio only in the total
+        read = total - (written or 0)
+    elif total and read is not None:  # other servers do that with reasoning
+        written = max(written or 0, total - read)
+    cached = (
+        of_input.get("cached_tokens"),
+        *map(usage.get, ("prompt_cache_hit_tokens", "cached_tokens", "num_cached_tokens")),
+    )
+    tokens = {
         "model": answer.get("model"),
-        "inputTokens": usage.get(f"{input}_tokens"),
-        "outputTokens": usage.get(f"{output}_tokens"),
-        "totalTokens": usage.get("total_tokens"),
+        "inputTokens": read,
+        "outputTokens": written,
+        "totalTokens": total,
         "reasoningTokens": of_output.get("reasoning_tokens"),
-        "cachedInputTokens": of_input.get("cached_tokens"),
+        "cachedInputTokens": next((count for count in cached if count is not None), None),
         "cacheWriteInputTokens": of_input.get("cache_write_tokens"),
     }
+    return [tokens]

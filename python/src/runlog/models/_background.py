@@ -1,0 +1,23 @@
+"""With `background: true`, OpenAI first answers "queued". The program then retrieves the response until it has ended.
+
+Each retrieval is a step, and the first one with the end puts the answer into the conversation.
+"""
+
+from .._events import Json
+from .._steps._execution import Execution
+
+
+class Backgrounds:
+    """The responses that a run has begun in the background. Each has `id`, `model`, `isSilent` and `hasEnded`."""
+
+    def __init__(self, execution: Execution) -> None:
+        # The journal also has the requests inside steps that this host skips.
+        records = execution.journal.finished.copy()
+        values = (record.get("value") for name, record in records.items() if "/model:" in f"/{name}")
+        known = [value["background"] for value in values if isinstance(value, dict) and "background" in value]
+        self.by_id: dict[str, Json] = {one["id"]: {**one} for one in known}
+
+
+def is_unfinished(request: Json, body: Json) -> bool:
+    """Returns whether an answer without a stream only says that the provider still works."""
+    return bool(request.get("background")) and body.get("status") in ("queued", "in_progress")

@@ -1,0 +1,191 @@
+"""The extras of an answer are all that it has beside text, reasoning and calls of functions.
+
+These are built-in tools, sources and files.
+"""
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from .._events import Json, dicts_in
+from ._wire import Wire, objects_in, without
+
+# The members of an item of Responses that are no arguments.
+_OUTCOME = ("status", "output", "outputs", "result", "results", "error")
+_BOOKKEEPING = ("id", "type", "call_id", "fingerprint")
+
+_OWN_CALLS = ("function_call", "custom_tool_call")
+
+
+@dataclass
+class Extra:
+    """An activity, or else the call of a built-in tool, its result, or both."""
+
+    id: Any = None
+    """Of the call, at the provider."""
+    name: str = ""
+    arguments: Any = None
+    result: Any = None
+    has_failed: bool = False
+    activity: Json | None = None
+    """As a part of a UI message of the AI SDK."""
+
+
+def is_built_in_item(item: Json) -> bool:
+    """Returns whether an item of Responses calls a built-in tool."""
+    if (kind := str(item.get("type"))) in _OWN_CALLS or kind.endswith("_output"):
+        return False
+    return bool(item.get("call_id")) or kind.endswith(("_call", "_approval_request"))
+
+
+def is_built_in_block(block: Json) -> bool:
+    """Returns the same for a block of Anthropic."""
+    return str(block.get("type")).endswith("_tool_use")
+
+
+def is_built_in_part(part: Json) -> bool:
+    """Returns the same for a part of Gemini."""
+    return bool(_at(part, "executableCode") or _at(part, "toolCall"))
+
+
+def extras_of(wire: Wire) -> list[Extra]:
+    """Returns the extras of a complete answer. Each result joins its call, and each source stands once."""
+    read = {"chat": _of_chat, "responses": _of_responses, "anthropic": _of_anthropic, "gemini": _of_gemini}[wire.name]
+    extras, sources = list[Extra](), set[str]()
+    for extra in read(wire):
+        calls = (one for one in extras if one.name and one.result is None and (not extra.id or one.id == extra.id))
+        if source := (extra.activity or {}).get("sourceId"):
+            extras += [] if source in sources else [extra]
+            sources.add(source)
+        elif not (extra.activity or extra.name) and (call := next(calls, None)):
+            call.result, call.has_failed = extra.result, extra.has_failed
+        elif extra.activity or extra.name or extra.id:
+            extras.append(extra)
+    return extras
+
+
+def _of_chat(wire: Wire) -> Iterator[Extra]:
+    message = _at(_at(body := wire.body(), "choices"), "message")
+    tools = {str(tool.get("index", id(tool))): tool for tool in objects_in(message.get("executed_tools"))}
+    for tool in tools.values():  # a stream repeats each with its output
+        yield Extra(None, str(tool.get("name") or tool.get("type")), tool.get("arguments"), tool.get("output") or "")
+    for part in dicts_in(message.get("images"), message.get("content")):
+        if image := part.get("image_url"):
+            yield _file(_at(part, "image_url").get("url", image), "image/*")
+        elif part.get("type") not in ("text", "thinking"):
+            yield _unknown("openai", part.get("type"))
+    if data := _at(message, "audio").get("data"):
+        media_type = f"audio/{_at(wire.request, 'audio').get('format', 'wav')}"
+        # The joined pieces of a stream are no valid base64 if one has padding.
+        yield _unknown("openai", "audio") if re.search("=[^=]", str(data)) else _inline(media_type, data)
+    yield from (_source(_at(one, str(one.get("type"))) or one) for one in objects_in(message.get("annotations")))
+    yield from map(_source, objects_in(body.get("search_results")))
+    if isinstance(urls := body.get("citations"), list):
+        yield from (_source({"url": url}) for url in urls if isinstance(url, str))
+
+
+def _of_responses(wire: Wire) -> Iterator[Extra]:
+    for item in map(_without_none, objects_in(wire.body()["output"])):
+        kind = item.get("type")
+        if is_built_in_item(item):
+            yield from _of_built_in_item(item)
+        elif str(kind).endswith("_output"):
+            yield Extra(item.get("call_id"), result=without(item, *_BOOKKEEPING))
+        elif kind == "message":
+            for part in objects_in(item.get("content")):
+                if part.keys() & {"text", "refusal"}:
+                    yield from map(_source, objects_in(part.get("annotations")))
+                else:
+                    yield _unknown("openai", part.get("type"))
+        elif kind not in ("reasoning", *_OWN_CALLS):
+            yield _unknown("openai", kind)
+
+
+def _of_built_in_item(item: Json) -> list[Extra]:
+    asks = (kind := str(item.get("type"))).endswith("_request")
+    given = {} if asks else item
+    arguments = given.get("arguments", without(item, *_BOOKKEEPING, *_OUTCOME))
+    call = Extra(item.get("call_id") or item.get("id"), str(given.get("name") or kind.removesuffix("_call")), arguments)
+    if asks or item.get("call_id") or kind == "tool_search_call":  # the result is another item
+        return [call]
+    if kind == "image_generation_call" and item.get("result"):
+        call.result = {"status": "completed"}
+        return [call, _inline(f"image/{item.get('output_format', 'png')}", item["result"])]
+    call.result = {name: value for name, value in item.items() if name in _OUTCOME}
+    call.has_failed = item.get("status") == "failed" or bool(item.get("error"))
+    return [call]
+
+
+def _of_anthropic(wire: Wire) -> Iterator[Extra]:
+    for block in map(_without_none, objects_in(wire.body()["content"])):
+        if is_built_in_block(block):
+            yield Extra(block.get("id"), str(block.get("name")), block.get("input"))
+        elif id := block.get("tool_use_id"):
+            has_failed = bool(block.get("is_error") or _at(block, "content").get("error_code"))
+            yield Extra(id, result=block.get("content", ""), has_failed=has_failed)
+        elif block.get("type") in ("text", "thinking", "redacted_thinking", "tool_use"):
+            yield from map(_source, objects_in(block.get("citations")))
+        else:
+            yield _unknown("anthropic", block.get("type"))
+
+
+def _of_gemini(wire: Wire) -> Iterator[Extra]:
+    candidate = _at(wire.body(), "candidates")
+    for part in map(_without_none, objects_in(_at(candidate, "content").get("parts"))):
+        kind = "reasoning-file" if part.get("thought") else "file"
+        if code := _at(part, "executableCode"):
+            yield Extra(code.get("id"), "code_execution", code)
+        elif call := _at(part, "toolCall"):
+            yield Extra(call.get("id"), str(call.get("toolType")).lower(), call.get("args"))
+        elif ran := _at(part, "codeExecutionResult"):
+            yield Extra(ran.get("id"), result=ran, has_failed=ran.get("outcome") != "OUTCOME_OK")
+        elif response := _at(part, "toolResponse"):
+            yield Extra(response.get("id"), result=response.get("response") or {})
+        elif file := _at(part, "inlineData"):
+            yield _inline(file.get("mimeType"), file.get("data"), kind)
+        elif file := _at(part, "fileData"):
+            yield _file(file.get("fileUri"), file.get("mimeType"), kind)
+        elif not part.keys() & {"text", "functionCall"}:
+            yield from [_unknown("google", name) for name in part if not name.startswith("thought")][:1]
+    chunks = objects_in(_at(candidate, "groundingMetadata").get("groundingChunks"))
+    cited, urls = _at(candidate, "citationMetadata"), _at(candidate, "urlContextMetadata").get("urlMetadata")
+    grounds = [one for chunk in chunks for one in chunk.values()]
+    yield from map(_source, dicts_in(grounds, cited.get("citationSources"), cited.get("citations"), urls))
+
+
+def _at(holder: Json, name: str) -> Json:
+    """Returns a member that is an object, or the first one of a list. Anything else counts as empty."""
+    return next(iter(objects_in(holder.get(name))), {})
+
+
+def _without_none(members: Json) -> Json:
+    return {name: value for name, value in members.items() if value is not None}
+
+
+def _file(url: object, media_type: object, kind: str = "file") -> Extra:
+    named = re.match("data:([^;,]+)", str(url))
+    return Extra(activity=_without_none({"type": kind, "mediaType": named[1] if named else media_type, "url": url}))
+
+
+def _inline(media_type: object, data: object, kind: str = "file") -> Extra:
+    return _file(f"data:{media_type};base64,{data}", media_type, kind)
+
+
+def _unknown(provider: str, kind: object) -> Extra:
+    return Extra(activity={"type": "custom", "kind": f"{provider}.{kind or 'unknown'}"})
+
+
+def _source(cited: Json) -> Extra:
+    """Reads a citation of any provider."""
+
+    def first(*names: str) -> str | None:
+        return next((text for text in map(cited.get, names) if text and isinstance(text, str)), None)
+
+    url, title = first("url", "uri", "retrievedUrl", "source"), first("title", "document_title", "filename", "name")
+    if url and url.startswith(("http:", "https:")):
+        return Extra(activity=_without_none({"type": "source-url", "sourceId": url, "url": url, "title": title}))
+    id = url or first("file_id") or title or first("fileSearchStore") or f"document-{cited.get('document_index') or 0}"
+    media_type = "application/pdf" if cited.get("type") == "page_location" else "text/plain"
+    document = {"sourceId": id, "mediaType": media_type, "title": title or id, "filename": first("filename")}
+    return Extra(activity=_without_none({"type": "source-document", **document}))

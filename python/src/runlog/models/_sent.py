@@ -1,0 +1,160 @@
+"""A stream as the provider has sent it. Only deltas of a known form are joined. All other frames stay as they came."""
+
+import functools
+import itertools
+import json
+import operator
+import re
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from .._events import Json
+
+_LABELS = r"\.(role|id|type|index|format|channel|closed|thought)$"  # servers repeat these beside each delta
+_NOTHING = "(?!)"
+_REFERENCE = "runlog.same"  # the only member of a reference. It has the path of an equal value in the joined answer
+_SHORT = 50  # a shorter value is no longer than its reference
+_MAX_BYTES = 400_000  # a stream that adds more to its record is rebuilt from the joined answer
+
+_Path = list[str | int]
+
+
+class DeltaForm(NamedTuple):
+    """Each pattern takes the path of a member of a frame, without the indexes of lists: `.choices.delta.content`."""
+
+    grows: str
+    """The texts that the next delta continues, and their lists of `logprobs`."""
+    says: str
+    """Where the model speaks. An unknown member there makes the frame unknown."""
+    counts: str = _NOTHING
+    """Bookkeeping, of which only the newest value matters."""
+    lanes: str = _NOTHING
+    """The numbers of choices and calls, whose deltas can alternate."""
+    types: str = ""
+    """Takes the `type` of a frame. No other frame is a delta."""
+
+
+class Sent:
+    """Collects the frames of one stream."""
+
+    def __init__(self, form: DeltaForm) -> None:
+        self.frames: list[Json] = []
+        self._form = form
+        self._open: dict[str, _Delta] = {}  # the delta that each lane can continue
+
+    def add(self, given: Json) -> None:
+        """Takes a copy of the next frame."""
+        frame, delta = json.loads(json.dumps(given)), _Delta(self._form)
+        if not (_fits(self._form.types, str(frame.get("type"))) and delta.read(frame, "") and delta.grown):
+            self._open.clear()
+        elif (last := self._open.get(delta.lane)) and last.kind == delta.kind:
+            last.take(delta)
+            return
+        else:
+            self._open[delta.lane] = delta
+        self.frames.append(frame)
+
+
+class _Delta:
+    """Two deltas have the same kind if they differ only in their slots."""
+
+    def __init__(self, form: DeltaForm) -> None:
+        self.kind: list[object] = []
+        self.lane = ""
+        self.grown: set[str] = set()
+        self._form = form
+        self._slots: list[tuple[Json, str, bool]] = []  # a member, and whether it grows
+
+    def read(self, value: Any, path: str) -> bool:
+        """Returns whether a value has the known form."""
+        if isinstance(value, dict):
+            return all(self._read_member(value, name, f"{path}.{name}") for name in value)
+        if isinstance(value, list):
+            if _fits(self._form.grows, f"{path}.text"):
+                _join_parts(value)
+            return all(self.read(item, path) for item in value)
+        self.kind.append(value)
+        if _fits(self._form.lanes, path):
+            self.lane += f" {value}"
+        return value in (None, "") or not _fits(self._form.says, path) or _fits(_LABELS, path)
+
+    def take(self, later: "_Delta") -> None:
+        for (holder, name, grows), (other, _, _) in zip(self._slots, later._slots, strict=True):
+            if grows:
+                holder[name] += other[name]
+            else:
+                holder[name] = other[name]
+
+    def _read_member(self, holder: Json, name: str, path: str) -> bool:
+        value, kind = holder[name], list if ".logprobs" in path else str
+        grows = bool(value) and isinstance(value, kind) and _fits(self._form.grows, path)
+        self.kind.append((name, grows))
+        if not grows and not _fits(self._form.counts, path):
+            return self.read(value, path)
+        if path in self.grown:
+            return False
+        self._slots.append((holder, name, grows))
+        if grows:
+            self.grown.add(path)
+        return True
+
+
+def _join_parts(parts: list[Any]) -> None:
+    """Joins the neighbours in a list that differ only in their `text`. One frame can have several deltas."""
+
+    def kind_of(part: Any) -> object:
+        has_text = isinstance(part, dict) and isinstance(part.get("text"), str)
+        return has_text and all(name == "text" or _fits(_LABELS, f".{name}") for name in part) and part | {"text": ""}
+
+    for at in range(len(parts) - 1, 0, -1):
+        if (kind := kind_of(parts[at])) and kind == kind_of(parts[at - 1]):
+            parts[at - 1]["text"] += parts.pop(at)["text"]
+
+
+def packed(sent: list[Json], joined: list[Json]) -> Any:
+    """Returns the stored form of a stream, or None if it has none.
+
+    A frame is stored as its changes to the frame before it: the members that are new, and the names of those that are
+    gone.
+    """
+    paths: dict[str, _Path] = {}
+    _map_long(joined, [], paths.__setitem__)
+    changes = [_changes(before, frame) for before, frame in itertools.pairwise([{}, *sent])]
+    stored = _map_long(changes, [], lambda text, _: text in paths and {_REFERENCE: paths[text]})
+    is_usable = f'"{_REFERENCE}":' not in json.dumps(sent) and len(json.dumps(stored)) <= _MAX_BYTES
+    return stored if is_usable else None
+
+
+def unpacked(stored: Any, joined: Any) -> list[Json]:
+    """Returns the frames that `packed` has got."""
+
+    def resolved(value: Json) -> Any:
+        return functools.reduce(operator.getitem, value[_REFERENCE], joined) if _REFERENCE in value else value
+
+    frames: list[Json] = [{}]
+    for members, *gone in json.loads(json.dumps(stored), object_hook=resolved):
+        frames.append({name: value for name, value in (frames[-1] | members).items() if name not in gone})
+    return frames[1:]
+
+
+def _changes(before: Json, frame: Json) -> list[Any]:
+    new = {name: value for name, value in frame.items() if name not in before or before[name] != value}
+    return [new, *sorted(before.keys() - frame.keys())]
+
+
+def _map_long(value: Any, path: _Path, replacement: Callable[[str, _Path], Any]) -> Any:
+    """Copies JSON, and replaces the long values for which a function returns something."""
+    if len(text := json.dumps(value)) <= _SHORT:
+        return value
+    if replaced := replacement(text, path):
+        return replaced
+    if isinstance(value, dict):
+        return {name: _map_long(member, [*path, name], replacement) for name, member in value.items()}
+    if isinstance(value, list):
+        return [_map_long(item, [*path, at], replacement) for at, item in enumerate(value)]
+    return value
+
+
+@functools.lru_cache(2048)
+def _fits(pattern: str, text: str) -> bool:
+    return bool(re.search(pattern, text))
