@@ -52,7 +52,7 @@ type serveCmd struct {
 
 	Origins []gateway.Origin `help:"Origins of web pages that may use a node on a loopback address, in addition to localhost: https://app.example.com. With --secure, only these pages may use the node." placeholder:"ORIGIN"`
 
-	WebhookAllow []netip.Prefix `help:"Private or loopback networks to which webhooks of subscriptions may be sent." placeholder:"CIDR"`
+	WebhookAllow []netip.Prefix `help:"Private or loopback networks to which webhooks of subscriptions may be sent, also over http and by the name of a service." placeholder:"CIDR"`
 
 	Archive string `help:"Bucket for ended runs, the continuous backup and SQL tables: s3://bucket/prefix, or a directory that all nodes share. \"runlog cluster archive on\" switches its use on." placeholder:"URL"`
 	cli.ArchiveAccess

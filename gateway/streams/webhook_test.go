@@ -24,7 +24,9 @@ func TestWebhookTargets(t *testing.T) {
 		byDefault, withAllow bool
 	}{
 		{"https://example.org/hook", true, true},
-		{"http://example.org/hook", false, false},
+		{"http://example.org/hook", false, true}, // the dialer decides
+		{"http://agent:3000/wake", false, true},
+		{"http://:3000/", false, false},
 		{"https://8.8.8.8/", true, true},
 		{"http://8.8.8.8/", false, false},
 		{"http://127.0.0.1:4437/v1/cluster/transfer-leadership", false, true},
@@ -74,13 +76,36 @@ func TestWebhookClientLooksWhereNamesLead(t *testing.T) {
 	}
 	client = WebhookTargets{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}}.client()
 	defer client.CloseIdleConnections()
-	res, err := client.Get(srv.URL)
+	res, err := client.Get(byName)
 	if err != nil {
 		t.Fatal(err)
 	}
 	res.Body.Close()
 	if res.StatusCode != http.StatusTemporaryRedirect || reached != 1 {
 		t.Fatalf("%d, reached %d times", res.StatusCode, reached)
+	}
+}
+
+// The test calls only the check of the dialer, and opens no connection.
+func TestWebhooksUseHTTPOnlyInAllowedNetworks(t *testing.T) {
+	t.Parallel()
+	targets := WebhookTargets{Allow: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}}
+	for _, c := range []struct {
+		scheme, address string
+		want            error
+	}{
+		{"http", "10.1.2.3:80", nil},
+		{"http", "[::ffff:10.1.2.3]:80", nil},
+		{"http", "10.2.2.3:80", errPrivateTarget},
+		{"http", "192.0.2.1:443", errPlainTarget},
+		{"http", "[2001:db8::1]:80", errPlainTarget},
+		{"https", "192.0.2.1:443", nil},
+		{"https", "10.2.2.3:443", errPrivateTarget},
+	} {
+		err := targets.dialer(c.scheme).Control("tcp", c.address, nil)
+		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), "--webhook-allow") {
+			t.Errorf("%s to %s: %v, want %v", c.scheme, c.address, err, c.want)
+		}
 	}
 }
 
