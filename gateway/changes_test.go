@@ -99,7 +99,9 @@ type subscribing struct{ *testNode }
 
 func (n subscribing) WatchSubscriptions() Watch   { return n.Machine.WatchSubscriptions() }
 func (subscribing) Unserved(event.ReadyRuns) bool { return false }
-func (subscribing) Leads() bool                   { return true }
+
+func (subscribing) Unclaimed(event.ReadyRuns) (uint64, bool) { return 0, false }
+func (subscribing) Leads() bool                              { return true }
 
 func TestSubscriptionToChanges(t *testing.T) {
 	t.Parallel()

@@ -100,6 +100,23 @@ func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
 	return cs.board.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, cs.excuses.unserved()).first() != nil
 }
 
+// Unclaimed reports whether a run is ready. A claim gets such a run at once, so its hosts have no room for it. A run that was
+// given back does not count, because a further host has the same code.
+//
+// newestHost grows when a further host of that run gets its first run.
+func (cs *Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
+	o := cs.board.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, func(o *offer) bool { return len(o.refusers()) == 0 }).first()
+	if o == nil {
+		return 0, false
+	}
+	for p := range cs.excuses.covering(o) {
+		for _, instance := range p.instances {
+			newestHost = max(newestHost, instance.number)
+		}
+	}
+	return newestHost, true
+}
+
 var everything = []event.Reach{{}}
 
 func anyRun(*offer) bool { return true }

@@ -108,6 +108,9 @@ func (cs *Claims) dismiss(agent event.AgentName) {
 
 // Leave ends a claim, and returns its picks.
 func (cs *Claims) Leave(w *Waiter) []event.Pick {
+	if len(w.picks) > 0 {
+		cs.excuses.noteWork(w.present)
+	}
 	cs.excuses.depart(w.present, ms(w.claim.LeaseMs))
 	w.present = nil
 	cs.stopWaiting(w)

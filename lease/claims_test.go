@@ -330,3 +330,33 @@ func TestAHostThatLeaves(t *testing.T) {
 	s.take(enter("third", 0, true))
 	wantWake("for a run that the last host has given back", false)
 }
+
+func TestRunsForWhichNoHostHasRoom(t *testing.T) {
+	t.Parallel()
+	s := newStage()
+	for _, run := range []event.RunID{"a", "b", "c", "d"} {
+		s.offer(run, nil)
+	}
+	var before uint64
+	for i, c := range []struct {
+		instance string
+		most     int
+		isNew    bool
+	}{{"first", 1, true}, {"first", 1, false}, {"second", 0, false}, {"second", 1, true}} {
+		s.take(s.Claims().Enter(event.Claim{
+			Holder: "h", Instance: event.InstanceOf(c.instance), Reach: everything, Max: c.most, LeaseMs: 3000, Key: event.HashKey("claim", fmt.Sprint(i)),
+		}))
+		newest, ok := s.Claims().Unclaimed(event.ReadyRuns{})
+		if !ok || (newest > before) != c.isNew {
+			t.Fatalf("claim %d: unclaimed is %v, and the newest host goes from %d to %d", i, ok, before, newest)
+		}
+		before = newest
+	}
+	s.change("d", func(v *event.LeaseView) {
+		v.Offer.Dispatch = new(event.Dispatch)
+		v.Offer.Dispatch.GivenBack = event.GivenBack{}.After(&event.GiveBack{Instance: event.InstanceOf("first")}, 0)
+	})
+	if _, ok := s.Claims().Unclaimed(event.ReadyRuns{}); ok {
+		t.Error("a run that was given back asks for a further host")
+	}
+}

@@ -49,6 +49,7 @@ type presence struct {
 
 	instances map[event.Instance]*presence // the parts of the hosts with the same claims
 	left      bool                         // of an instance: it has said that it takes no more runs
+	number    uint64                       // grows in the order in which presences get their first run. 0: it has got none
 }
 
 // stays reports whether one of the hosts is alive, and has not left.
@@ -72,6 +73,8 @@ type excuses struct {
 
 	instances int // the number of those in all hosts
 	sweepAt   int // the size at which dead ones are forgotten
+
+	lastNumber uint64 // of a presence
 }
 
 // minSweep is how many audiences are remembered at least. If a dead host is forgotten, windows count from the moment at
@@ -131,6 +134,16 @@ func (es *excuses) depart(present []*presence, lease time.Duration) {
 		p.least = max(p.least, es.now()+lease)
 		p.claims--
 		es.set(&p.excuse, p.claims > 0, p.least-es.now())
+	}
+}
+
+// noteWork notes that a claim has got runs.
+func (es *excuses) noteWork(present []*presence) {
+	for _, p := range present {
+		if p.number == 0 {
+			es.lastNumber++
+			p.number = es.lastNumber
+		}
 	}
 }
 

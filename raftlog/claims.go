@@ -150,6 +150,14 @@ func (cs Claims) Unserved(runs event.ReadyRuns) (unserved bool) {
 	return unserved
 }
 
+// Unclaimed is [lease.Claims.Unclaimed]. ok is false unless this node is the leader.
+func (cs Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
+	if ten := cs.leases.leadership.tenure.Load(); ten != nil {
+		cs.leases.lessor.withClaims(ten, func(cs *lease.Claims) { newestHost, ok = cs.Unclaimed(runs) })
+	}
+	return newestHost, ok
+}
+
 // PickArgs is a claim, and how long it waits.
 type PickArgs struct {
 	Claim event.Claim

@@ -155,6 +155,10 @@ func (s subscriptions) valid(all []event.Subscription) []event.Subscription {
 // Unserved reports whether one of these runs is ready, and no host for it is alive.
 func (s subscriptions) Unserved(runs event.ReadyRuns) bool { return s.node.Claims().Unserved(runs) }
 
+func (s subscriptions) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
+	return s.node.Claims().Unclaimed(runs)
+}
+
 // Leads reports whether this node is the leader, and has applied the entries before its term. These can have a pause.
 func (s subscriptions) Leads() bool {
 	status := s.node.Status()

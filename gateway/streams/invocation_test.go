@@ -23,6 +23,7 @@ type platform struct {
 	flow.Watch
 	count    int // of subscriptions
 	unserved atomic.Bool
+	full     atomic.Uint64 // the number of hosts, while they have no room for a ready run
 	answers  chan string
 
 	begun, open atomic.Int64
@@ -42,6 +43,11 @@ func (p *platform) SigningKeys() (event.SigningKeys, bool) { return event.Signin
 func (p *platform) WatchSubscriptions() flow.Watch         { return p }
 func (p *platform) C() <-chan struct{}                     { return nil }
 func (p *platform) Close()                                 {}
+
+func (p *platform) Unclaimed(event.ReadyRuns) (uint64, bool) {
+	hosts := p.full.Load()
+	return hosts, hosts > 0
+}
 
 func (p *platform) Propose(context.Context, event.Command) (event.Result, error) {
 	return event.Result{}, nil
@@ -113,5 +119,41 @@ func TestOpenWakesHoldUpNoOthersAndHaveALimit(t *testing.T) {
 	onPlatform(t, count, func(p *platform, after func(time.Duration, int64, int64)) {
 		after(time.Second, count, count)
 		after(maxInvocations*30*time.Second, (maxInvocations+1)*count, maxInvocations*count)
+	})
+}
+
+func TestFullHandlersGetAFurtherOneUpToALimit(t *testing.T) {
+	onPlatform(t, 1, func(p *platform, after func(time.Duration, int64, int64)) {
+		after(time.Second, 1, 1)
+		p.unserved.Store(false)
+		for hosts := int64(1); hosts < maxHandlers; hosts++ {
+			p.full.Add(1)
+			after(answerGrace/2, hosts, hosts)
+			after(5*time.Second, hosts+1, hosts+1) // one wake for a whole cold start
+		}
+		p.full.Add(1)
+		after(time.Minute, maxHandlers, maxHandlers)
+		p.answers <- `{"runs":1}`
+		after(time.Second, maxHandlers+1, maxHandlers)
+	})
+}
+
+func TestAFullHostThatHasAnsweredGetsNoFurtherOne(t *testing.T) {
+	onPlatform(t, 1, func(p *platform, after func(time.Duration, int64, int64)) {
+		p.answers <- ""
+		p.unserved.Store(false)
+		p.full.Store(1)
+		after(time.Minute, 1, 0)
+	})
+}
+
+func TestAFurtherWakeWithoutAHostDoesNotDelayTheNextOne(t *testing.T) {
+	onPlatform(t, 1, func(p *platform, after func(time.Duration, int64, int64)) {
+		after(time.Second, 1, 1)
+		p.unserved.Store(false)
+		p.full.Store(1)
+		after(time.Second, 2, 2)
+		p.unserved.Store(true)
+		after(time.Second, 3, 3)
 	})
 }

@@ -15,13 +15,39 @@ const readyLookout = 50 * time.Millisecond
 // readyShare limits the time of these searches to this part of all time, because claims wait meanwhile.
 const readyShare = 20
 
-// readyWakes has the time at which the present wake of each subscription to ready runs began. These wakes are not in the log,
-// because only the leader knows which hosts are alive. A new leader begins new ones.
-type readyWakes map[event.SubscriptionID]time.Time
+// demand is the reason for a wake. The zero value says that ready runs have no host.
+type demand struct {
+	full       bool   // they have hosts, but those have no room
+	newestHost uint64 // see [Subscriptions.Unclaimed]
+}
+
+// demandOf reports whether some runs need a wake. open is the number of their wakes that have no answer yet.
+//
+// Only a receiver that works before it answers gets wakes beside full hosts. For another one, nothing would limit the number of
+// hosts that it starts.
+func demandOf(from Subscriptions, runs event.ReadyRuns, open int) (_ demand, ok bool) {
+	if from.Unserved(runs) {
+		return demand{}, true
+	}
+	if open == 0 || open >= maxHandlers {
+		return demand{}, false
+	}
+	newestHost, ok := from.Unclaimed(runs)
+	return demand{full: true, newestHost: newestHost}, ok
+}
+
+// readyWake is the present wake of a subscription to ready runs.
+type readyWake struct {
+	demand
+	began time.Time
+}
+
+// readyWakes are not in the log, because only the leader knows which hosts are alive. A new leader begins new ones.
+type readyWakes map[event.SubscriptionID]readyWake
 
 // look returns the subscriptions that have a wake, and the time until the next look. If no host has claimed within the lease
-// of a wake, the next wake begins.
-func (wakes *readyWakes) look(from Subscriptions) (woken []event.Subscription, pause time.Duration) {
+// of a wake, the next wake begins. open counts the deliveries that have no answer yet.
+func (wakes *readyWakes) look(from Subscriptions, open func(event.SubscriptionID) int) (woken []event.Subscription, pause time.Duration) {
 	leads := from.Leads() // first, because only a leader's state is sure to have the pause of a restore
 	all, now, before := from.ReadyWebhooks(), time.Now(), *wakes
 	*wakes = nil
@@ -30,15 +56,19 @@ func (wakes *readyWakes) look(from Subscriptions) (woken []event.Subscription, p
 	}
 	*wakes = make(readyWakes)
 	for _, s := range all {
-		if !from.Unserved(*s.Config.Ready) {
+		d, ok := demandOf(from, *s.Config.Ready, open(s.ID))
+		if !ok {
 			continue
 		}
-		began := before[s.ID]
-		if now.Sub(began) >= time.Duration(s.Config.LeaseMs)*time.Millisecond {
-			began = now
+		wake, continues := before[s.ID]
+		if continues && (d.full != wake.full || d.newestHost > wake.newestHost) {
+			continue // a host has come or gone. The next look begins a new wake, with a new grace and no earlier failures
 		}
-		(*wakes)[s.ID] = began
-		s.Generation = uint64(began.UnixMilli())
+		if now.Sub(wake.began) >= time.Duration(s.Config.LeaseMs)*time.Millisecond {
+			wake = readyWake{d, now}
+		}
+		(*wakes)[s.ID] = wake
+		s.Generation = uint64(wake.began.UnixMilli())
 		s.WakeID = fmt.Sprintf("r_%x", s.Generation)
 		woken = append(woken, s)
 	}
@@ -48,10 +78,12 @@ func (wakes *readyWakes) look(from Subscriptions) (woken []event.Subscription, p
 // A serverless host runs only until it has answered its wake. So that answer can take as long as the platform allows.
 const (
 	invocationTimeout = time.Hour
+	// maxHandlers is the number of open deliveries at which full hosts cause no further wake.
+	maxHandlers = 64
 	// maxInvocations limits the open deliveries of one subscription. A further one ends the oldest.
-	maxInvocations = 16
+	maxInvocations = maxHandlers + 16
 	// answerGrace is how long a wake waits for the answer to an earlier one. A host leaves just before it answers, and its
-	// platform uses the warm process again only after the answer.
+	// platform uses the warm process again only after the answer. It also gives a new host the time to fill its places.
 	answerGrace = 500 * time.Millisecond
 )
 

@@ -29,6 +29,9 @@ type Subscriptions interface {
 	ReadyWebhooks() []event.Subscription
 	// Unserved reports whether one of these runs is ready, and no host for it is alive. Only the leader knows this.
 	Unserved(runs event.ReadyRuns) bool
+	// Unclaimed reports whether one of these runs is ready, and no host has room for it. newestHost grows when a further host
+	// begins to work on them. Only the leader knows this.
+	Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool)
 	WatchSubscriptions() flow.Watch
 	// SigningKeys returns the cluster's keys. ok is false before the first subscription.
 	SigningKeys() (keys event.SigningKeys, ok bool)

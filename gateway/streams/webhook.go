@@ -79,8 +79,8 @@ func (w *Webhooks) Deliver(ctx context.Context) {
 	var ready readyWakes
 	for {
 		changed := watch.C()
-		maps.DeleteFunc(ready, func(id event.SubscriptionID, _ time.Time) bool { return w.hasWorked(id) })
-		woken, pause := ready.look(w.subscriptions)
+		maps.DeleteFunc(ready, func(id event.SubscriptionID, _ readyWake) bool { return w.hasWorked(id) })
+		woken, pause := ready.look(w.subscriptions, w.openInvocations)
 		tick.Reset(pause)
 		for _, s := range w.due(woken...) {
 			posts.Go(func() {
@@ -106,6 +106,13 @@ func (w *Webhooks) hasWorked(id event.SubscriptionID) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.tries[id] != nil && w.tries[id].worked
+}
+
+// openInvocations returns how many wakes for ready runs have no answer yet.
+func (w *Webhooks) openInvocations(id event.SubscriptionID) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.invoked[id])
 }
 
 // due returns the subscriptions whose wakes must be sent now, and forgets finished wakes. ready has the wakes for ready

@@ -176,6 +176,13 @@ describe("a handler", { concurrency: true }, () => {
     assert.deepEqual(await answer.json(), { runs: 1 });
   });
 
+  it("gets further invocations while all are full", async (t) => {
+    let begun = 0;
+    const meet = (/** @type {Run} */ run) => run.step("meet", () => (begun++, until("three runs at once", () => begun === 3)));
+    await receive(t, cluster, "full", log.handler(meet, { agent: "full", concurrency: 1, workMs: 600_000, idleMs: 0 }));
+    for (const runId of await Promise.all([1, 2, 3].map(() => askFor("full")))) assert.equal((await endOf(runId)).status, "completed");
+  });
+
   it("is woken at once after a host has ended", async (t) => {
     await receive(t, cluster, "next", log.handler(() => {}, { agent: "next", workMs: 600_000, idleMs: 0 }));
     await log.serve(() => {}, { agent: "next", idleMs: 0 });
