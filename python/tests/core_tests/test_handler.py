@@ -22,6 +22,7 @@ from proxy import proxy
 
 import runlog
 from cluster import REPOSITORY
+from runlog.models import DurableTransport
 from stage import Stage, until
 
 Wake = tuple[str, dict[str, str]]
@@ -158,19 +159,49 @@ async def test_a_step_that_outlasts_each_invocation_fails_the_run(stage: Stage) 
     assert "cut off 2 times in a row" in (await stage.log.run(run_id))["error"]["message"]
 
 
-async def test_the_examples_of_the_guide(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture
+def model_url() -> Iterator[str]:
+    """A provider that keeps its connections open."""
+
+    class Provider(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def do_POST(self) -> None:
+            self.rfile.read(int(self.headers["Content-Length"]))
+            body = b'{"choices": [{"finish_reason": "stop", "message": {"role": "assistant", "content": "Yes."}}]}'
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n")
+            self.wfile.write(b"Content-Length: %d\r\n\r\n%b" % (len(body), body))
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Provider) as server:
+        threading.Thread(target=server.serve_forever, args=[0.05]).start()
+        yield f"http://127.0.0.1:{server.server_port}/v1/chat/completions"
+        server.shutdown()
+
+
+async def test_the_examples_of_the_guide(stage: Stage, model_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each invocation of Lambda has a new event loop, but the clients of the module stay."""
+    model, log = httpx.AsyncClient(transport=DurableTransport()), runlog.Client(stage.cluster.urls)
+    answers = []
+
+    async def agent(run: runlog.Run) -> None:
+        answer = await model.post(model_url, json={"model": "m", "messages": [{"role": "user", "content": "Warm?"}]})
+        await run.step("read", lambda _: log.run(run.run_id))
+        answers.append(answer.json()["choices"][0]["message"]["content"])
+
     guide = (REPOSITORY / "docs/howto/queues.md").read_text()
     monkeypatch.setenv("RUNLOG_SERVER", stage.cluster.urls[0])
-    monkeypatch.setitem(sys.modules, "agent", types.SimpleNamespace(agent=nothing))
+    monkeypatch.setitem(sys.modules, "agent", types.SimpleNamespace(agent=agent))
     names: dict[str, Any] = {}
     exec("".join(re.findall(r"```python\n(# (?:AWS Lambda|Cloud Run).*?)```", guide, re.DOTALL)), names)
 
-    body, headers = await wake_for(stage, "researcher")
-    event = {"body": body, "headers": {name.lower(): value for name, value in headers.items()}}
-    assert await asyncio.to_thread(names["lambda_handler"], event, None) == {"statusCode": 200, "body": '{"runs": 1}'}
+    for count in (1, 2, 3):
+        body, headers = await wake_for(stage, "researcher")
+        event = {"body": body, "headers": {name.lower(): value for name, value in headers.items()}}
+        answer = await asyncio.to_thread(names["lambda_handler"], event, None)
+        assert (answer, answers) == ({"statusCode": 200, "body": '{"runs": 1}'}, ["Yes."] * count)
 
     body, headers = await wake_for(stage, "researcher")  # the host has left, so this takes no lease
-    async with httpx.AsyncClient(transport=httpx.ASGITransport(names["app"])) as platform:
+    async with log, httpx.AsyncClient(transport=httpx.ASGITransport(names["app"])) as platform:
         assert (await platform.post("http://function.test/wake", content=body, headers=headers)).json() == {"runs": 1}
 
 
