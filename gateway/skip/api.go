@@ -2,6 +2,7 @@ package skip
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -77,6 +78,10 @@ func (api *API) skip(c *gin.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	working, err := api.settle(ctx)
+	if err != nil {
+		return err
+	}
 	if err := api.jump(ctx, *ms); err != nil {
 		return err
 	}
@@ -84,7 +89,21 @@ func (api *API) skip(c *gin.Context) error {
 	return response.Value(c, http.StatusOK, struct {
 		Now       event.Time `json:"now"`
 		SkippedMs int64      `json:"skippedMs"`
-	}{now, api.node.SkippedMs(now)})
+		Warning   string     `json:"warning,omitempty"`
+	}{now, api.node.SkippedMs(now), warningOf(working)})
+}
+
+// warningOf returns what the test kits print if runs have worked during a jump.
+func warningOf(working []event.RunID) string {
+	if len(working) == 0 {
+		return ""
+	}
+	which := "run " + string(working[0])
+	if len(working) > 1 {
+		which += fmt.Sprintf(" and %d more", len(working)-1)
+	}
+	return fmt.Sprintf("skip has moved the time while a host still works on %s. It waits at most %.0f s for running steps. "+
+		"A sleep that begins later needs another skip.", which, longestSettle.Seconds())
 }
 
 // clock is POST /v1/test/clock.

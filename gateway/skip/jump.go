@@ -10,11 +10,10 @@ import (
 )
 
 const (
-	// A skip waits for work that makes no progress: longer if a host says that it works, than for a host that may not exist.
-	// A test of a timeout has a step that never ends.
+	// A skip waits for runs on which no host works: longer if a host has reported, than for a host that may not exist.
 	hostPatience    = 2 * time.Second
 	absencePatience = 500 * time.Millisecond
-	// longestSettle ends the wait for agents that never rest.
+	// longestSettle ends the wait for running steps. A test of a timeout has a step that never ends.
 	longestSettle = 10 * time.Second
 	// echoTime is how long a host can need to learn that a message has come, or that a child has ended.
 	echoTime = 25 * time.Millisecond
@@ -24,10 +23,10 @@ const (
 	lookEvery     = 2 * time.Millisecond
 )
 
-// jump moves the time when the agents rest. It returns when the hosts know it, and the cluster has done what became due.
+// jump moves the time. It returns when the hosts know it, and the cluster has done what became due.
 func (api *API) jump(ctx context.Context, ms int64) error {
-	if err := api.settle(ctx); err != nil || ms == 0 {
-		return err
+	if ms == 0 {
+		return nil
 	}
 	hosts := api.rounds.heard()
 	if err := api.node.Skip(ctx, ms); err != nil {
@@ -42,17 +41,25 @@ func (api *API) jump(ctx context.Context, ms int64) error {
 	return err
 }
 
-// settle returns when all runs only wait, or when they make no progress.
-func (api *API) settle(ctx context.Context) error {
+// settle returns when all runs only wait, or when it gives up. Then it returns the runs on which hosts still work.
+func (api *API) settle(ctx context.Context) (working []event.RunID, _ error) {
 	began := time.Now()
 	last, lastAt, patience := api.look(), began, absencePatience
-	for length := shortestRound; time.Since(lastAt) < patience && time.Since(began) < longestSettle; length = min(2*length, longestRound) {
+	for length := shortestRound; time.Since(began) < longestSettle; length = min(2*length, longestRound) {
+		// A step can block the event loop of its host, so a silent host counts as a working one.
+		if stepsRun := len(working) > 0 && api.rounds.haveHosts(); !stepsRun && time.Since(lastAt) >= patience {
+			break
+		}
 		asked := time.Now()
 		api.rounds.begin()
 		var now scene
-		rests, err := await(ctx, length, func() bool { now = api.look(); return api.rests(now) })
+		rests, err := await(ctx, length, func() bool {
+			now = api.look()
+			working = api.working(now)
+			return !now.due && !now.moving && len(working) == 0
+		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if api.rounds.heard() > 0 && len(now.held) > 0 {
 			patience = hostPatience
@@ -65,19 +72,25 @@ func (api *API) settle(ctx context.Context) error {
 		}
 		// Only a second look proves that no run has changed while the first one went through the list.
 		if asked.After(lastAt) && (len(now.held) == 0 || asked.Sub(lastAt) >= echoTime) {
-			return nil
+			return nil, nil
 		}
 		if len(now.held) > 0 {
 			if err := sleep.For(ctx, echoTime-time.Since(lastAt)); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	return nil
+	return working, nil
 }
 
-func (api *API) rests(s scene) bool {
-	return !s.due && !s.moving && !slices.ContainsFunc(s.held, func(l lease) bool { return !api.rounds.waits(l) })
+// working returns the runs whose hosts have not said in this round that they only wait.
+func (api *API) working(s scene) (runs []event.RunID) {
+	for _, l := range s.held {
+		if !api.rounds.waits(l) {
+			runs = append(runs, l.run)
+		}
+	}
+	return runs
 }
 
 // scene is what the runs do that have a host, or that claims can get.

@@ -19,6 +19,7 @@ type rounds struct {
 	number  int64
 	over    chan struct{} // closed when the next round begins
 	reports int
+	used    bool // a host has reported in any round
 	waiting map[lease]bool
 }
 
@@ -44,6 +45,7 @@ func (r *rounds) current() int64 {
 func (r *rounds) report(round int64, waiting []lease) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.used = true
 	if round != r.number {
 		over := make(chan struct{})
 		close(over)
@@ -61,6 +63,13 @@ func (r *rounds) heard() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.reports
+}
+
+// haveHosts reports whether any host takes part in the rounds. A program with plain HTTP requests does not.
+func (r *rounds) haveHosts() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.used
 }
 
 // waits reports whether a run only waits, according to this round.
