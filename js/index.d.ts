@@ -672,6 +672,8 @@ export interface Checked {
   checked: number;
   /** The runs that the code cannot continue. `step` is the first recorded step that it does not call, such as `charge#1`. */
   diverged: Array<{ runId: string; step: string; message: string }>;
+  /** The number of open runs that `agent`, `prefix` and `max` do not select. It is absent if there are none. */
+  leftOut?: number;
 }
 
 export type Source<E extends AgentEvent = AgentEvent> = AsyncIterable<E> | Iterable<E> | ReadableStream<E>;

@@ -1,13 +1,14 @@
 import type { ListedInterrupt, Runlog, ServeContext } from "./index.js";
 
 export interface TestCluster {
-  /** A client of the cluster. */
+  /** A client of the cluster. It ignores a mocked `fetch`. */
   readonly log: Runlog;
   readonly url: string;
   /**
    * Moves the time of the cluster on, by at most 400 days. First it waits until the hosts have stored the waits that they have
    * begun. Then sleeps, delays between attempts, `startAt`, schedules, timeouts of runs and calls, and the expiry of questions
    * become due. Leases, windows, the `timeoutMs` of steps and `Date.now()` do not move.
+   * If a step still runs after ten seconds, it jumps with a warning.
    */
   skip(ms: number): Promise<void>;
   /** Closes `log`, ends the node, and deletes its data. */
@@ -16,7 +17,7 @@ export interface TestCluster {
 
 /**
  * Starts one real node with a free port and temporary data. It ends with this process at the latest. The program comes from
- * `RUNLOG_BINARY`, from the package `@runlog/cli`, or from the PATH.
+ * `RUNLOG_BINARY`, from the package `@runlog/cli`, or from the PATH. It rejects under fake timers that stand still.
  */
 export declare function testCluster(): Promise<TestCluster>;
 
@@ -38,8 +39,15 @@ export interface Question extends ListedInterrupt {
 }
 
 export interface CrashTestOptions {
+  /**
+   * What the run must reach without a crash. After answers, the last run counts. Without it, an agent that always fails in the
+   * same way passes the test.
+   */
+  status?: "completed" | "waiting" | "failed" | "cancelled";
   /** As for `ask`. */
   input?: object;
+  /** The metadata of the run, and of the runs that get its answers. */
+  metadata?: Record<string, any>;
   /** Returns the payload of the answer to a question. Without it, a run that asks ends as `waiting`. */
   answer?: (interrupt: Question) => unknown;
   /** The agents of children, by their names. A function is called for each host, and lets them report effects. */

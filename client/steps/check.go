@@ -26,6 +26,8 @@ type CheckOptions struct {
 type CheckResult struct {
 	Checked  int           // the number of runs
 	Diverged []DivergedRun // the oldest first
+	// LeftOut is the number of open runs that the options do not select. If Checked is 0, the name of the agent may be wrong.
+	LeftOut int
 }
 
 // DivergedRun is a run that the checked code cannot continue.
@@ -61,15 +63,17 @@ func Check(ctx context.Context, c *client.Client, agent Agent, o CheckOptions) (
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+	var result CheckResult
 	var verdicts []*DivergedRun
 	var replays sync.WaitGroup
 	lanes := make(chan struct{}, checkLanes)
-	for run, err := range c.Runs(ctx, event.RunQuery{Status: event.StatusRunning, Agent: o.Agent, Ascending: true}) {
+	for run, err := range c.Runs(ctx, event.RunQuery{Status: event.StatusRunning, Ascending: true}) {
 		if err != nil || ctx.Err() != nil {
 			fail(err)
 			break
 		}
-		if !o.selects(run) {
+		if !o.selects(run) || o.Max > 0 && len(verdicts) == o.Max {
+			result.LeftOut++
 			continue
 		}
 		lanes <- struct{}{}
@@ -81,14 +85,12 @@ func Check(ctx context.Context, c *client.Client, agent Agent, o CheckOptions) (
 				fail(fmt.Errorf("check run %s: %w", run.RunID, err))
 			}
 		})
-		if verdicts = append(verdicts, verdict); len(verdicts) == o.Max {
-			break
-		}
+		verdicts = append(verdicts, verdict)
 	}
 	if replays.Wait(); ctx.Err() != nil {
 		return CheckResult{}, context.Cause(ctx)
 	}
-	result := CheckResult{Checked: len(verdicts)}
+	result.Checked = len(verdicts)
 	for _, v := range verdicts {
 		if v.Step != "" {
 			result.Diverged = append(result.Diverged, *v)

@@ -11,4 +11,7 @@ from runlog.testing import crash_test
 def test_an_order_survives_each_crash() -> None:
     """Ends the host at each point of a question, its approval and the order."""
     input = {"messages": [{"id": "1", "role": "user", "content": "A pizza, please"}]}
-    asyncio.run(crash_test(lambda _: lambda run: invoke(run, graph), input=input, answer=lambda _: {"approved": True}))
+    test = crash_test(
+        lambda _: lambda run: invoke(run, graph), status="completed", input=input, answer=lambda _: {"approved": True}
+    )
+    asyncio.run(test)

@@ -19,7 +19,7 @@ func TestAgentSurvivesEachCrash(t *testing.T) {
 	points := stepstest.CrashTest(t, func(effect stepstest.Effect) steps.Agent {
 		scripted := shop{pick: func(n int) int { return n / 2 }, charge: func(_ int, key string) { effect("charge", key) }}
 		return func(ctx context.Context, _ event.Run) error { return scripted.agent(ctx) }
-	}, stepstest.Options{Timeout: await.Limit})
+	}, stepstest.Options{Status: event.StatusCompleted, Timeout: await.Limit})
 	if points != 12 {
 		t.Errorf("%d points, want three for each step, one for each text, and the end", points)
 	}

@@ -18,5 +18,5 @@ test("a booking survives each crash", async () => {
         return { hotel, confirmation: "ABC123" };
       },
     },
-  }), { input: { messages: [{ id: "1", role: "user", content: "Book the Old Mill." }] }, answer: () => ({ approved: true }) });
+  }), { status: "completed", input: { messages: [{ id: "1", role: "user", content: "Book the Old Mill." }] }, answer: () => ({ approved: true }) });
 });

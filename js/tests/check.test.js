@@ -91,5 +91,14 @@ it("gives a declared agent its inputs after an answer", async () => {
   await host.ask({ resume: [{ interruptId: "ok", status: "resolved" }] }, { threadId });
   await cluster.skip(0);
   await host.drain();
-  assert.deepEqual(await cluster.log.check(refund, { agent }), { checked: 1, diverged: [] });
+  assert.deepEqual(await cluster.log.check(refund, { agent }), { checked: 1, diverged: [], leftOut: 4 });
+});
+
+it("counts the runs that it leaves out, and warns if that is all of them", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {}), log = runlog(cluster.url, { tenant: "a" });
+  const leftOut = async (options = {}) => (await log.check(old, options)).leftOut;
+  assert.deepEqual([await leftOut({ agent: "shop" }), await leftOut({ agent: "shop", max: 1 }), await leftOut({ agent: "shop", prefix: "1" })], [undefined, 1, 1]);
+  assert.equal(warn.mock.callCount(), 0);
+  assert.equal(await leftOut(), 2);
+  assert.match(warn.mock.calls[0].arguments[0], /all 2 open runs.*"shop"/);
 });

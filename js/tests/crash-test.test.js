@@ -165,3 +165,22 @@ describe("a test that cannot work", { concurrency: 3 }, () => {
     await assert.rejects(crashTest(() => async function* () {}), /must use steps/);
   });
 });
+
+describe("the option status", { concurrency: 2 }, () => {
+  /** @type {import("../testing.js").Agent} */
+  const asking = async (run) => {
+    assert.equal(run.metadata.user, "ann");
+    if (!run.input.resume) return run.interrupt("ok");
+    await run.step("pay", () => assert.ok(run.input.resume?.[0].payload, "no money"));
+  };
+  const options = /** @type {const} */ ({ status: "completed", metadata: { user: "ann" } });
+
+  it("applies to the run after the last answer, which has the metadata, too", async () => {
+    await crashTest(() => asking, { ...options, answer: () => true });
+    await assert.rejects(crashTest(() => asking, { ...options, answer: () => false }), /after answer 1 ends as failed, not as completed\.\n.*no money/);
+  });
+
+  it("finds a question without an answer", () => assert.rejects(crashTest(() => asking, options), /ends as waiting.*Pass answer/s));
+
+  it("must be a status", () => assert.rejects(crashTest(() => asking, { status: /** @type {any} */ ("done") }), /status must be one of/));
+});

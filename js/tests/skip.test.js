@@ -26,6 +26,16 @@ async function clusterOf(t, agent) {
 const inProcess = (code, env) => promisify(execFile)(process.execPath, ["--input-type=module", "-e", `import { testCluster } from "${new URL("../testing.js", import.meta.url)}"; ${code}`], { env: { ...process.env, ...env } });
 
 describe("a skip", { concurrency: 3 }, () => {
+  it("jumps with a warning if a step does not end", async (t) => {
+    const warn = t.mock.method(console, "warn", () => {});
+    const { log, skip } = await clusterOf(t, (run) => run.step("endless", () => new Promise(() => {})));
+    const { runId } = await log.ask({}, { timeoutMs: hour });
+    await until("the claim", async () => (await log.run(runId))?.lease?.state === "held");
+    await skip(2 * hour);
+    assert.ok(warn.mock.calls.some((call) => call.arguments[0].includes(`still works on run ${runId}`)));
+    await assert.rejects(log.result(runId), { code: "not_completed" });
+  });
+
   it("ends sleeps and delays between attempts, each at its time", async (t) => {
     /** @type {string[]} */
     const done = [];

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -42,11 +43,17 @@ type Cluster struct {
 }
 
 // NewCluster starts a node. The node stops when the test ends, and also if the test's process is killed.
+// It needs the real clock, so it fails inside a bubble of testing/synctest.
 func NewCluster(t testing.TB) *Cluster {
 	t.Helper()
+	began := time.Now()
 	url, endNode, err := startNode(cmp.Or(os.Getenv("RUNLOG_BINARY"), "runlog"))
 	if err != nil {
 		t.Fatalf("stepstest: %v", err)
+	}
+	if time.Since(began) == 0 {
+		endNode()
+		t.Fatal("stepstest: the clock is frozen, as in testing/synctest. Hosts need real timers. Move the time with Cluster.Skip")
 	}
 	life, endHosts := context.WithCancel(context.Background())
 	c := &Cluster{URL: url, t: t, life: life, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64}}}
@@ -119,7 +126,8 @@ func (c *Cluster) Serve(h steps.Host, agent steps.Agent) (stop func()) {
 func (c *Cluster) logger() *slog.Logger { return slog.New(slog.NewTextHandler(c.t.Output(), nil)) }
 
 // Skip moves the cluster's time on, by up to 400 days. It first waits until the hosts have stored the waits that they have
-// begun, so a test needs no sleep. Call it from the goroutine of the test.
+// begun, so a test needs no sleep. If a step still runs after ten seconds, it jumps and logs a warning.
+// Call it from the goroutine of the test.
 //
 // Sleeps, delays between attempts, start times, schedules, timeouts of runs and calls, and the expiry of questions become due.
 // That includes the waits that a host keeps. Leases, takeover windows, [steps.WithTimeout] and the deadlines of contexts use
@@ -154,7 +162,17 @@ func (c *Cluster) skip(d time.Duration) error {
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %s", res.Status, answer)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	var skipped struct{ Warning string }
+	if err := json.Unmarshal(answer, &skipped); err != nil {
+		return err
+	}
+	if skipped.Warning != "" {
+		c.t.Logf("stepstest: %s", skipped.Warning)
+	}
+	return nil
 }
 
 // Stop ends the hosts of [Cluster.Serve] and the node before the test ends. It may be called twice.

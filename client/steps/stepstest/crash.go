@@ -30,6 +30,11 @@ type Options struct {
 	Concurrency int
 	// Timeout is how long the agent may work for one run, with its children and answers. 0 means 30 s.
 	Timeout time.Duration
+	// Status is what the run must reach without a crash, usually [event.StatusCompleted]. After answers, the last run counts.
+	// Without it, an agent that always fails in the same way passes the test.
+	Status event.Status
+	// Metadata is that of the run, and of the runs that get its answers. It is encoded as Input is.
+	Metadata any
 }
 
 // CrashTest fails the test unless the agent survives the death of its host at each point. It returns the number of crashes.
@@ -67,7 +72,10 @@ func TryCrashes(t testing.TB, newAgent func(Effect) steps.Agent, o Options) (poi
 	if err := c.runUndisturbed(); err != nil {
 		return 0, err
 	}
-	if at := slices.IndexFunc(c.first.runs, func(r runReport) bool { return r.code == "agent_failed" }); at >= 0 {
+	unexpected := func(r runReport) bool {
+		return r.code == "agent_failed" && (r.who != c.first.last.who || r.status != o.Status)
+	}
+	if at := slices.IndexFunc(c.first.runs, unexpected); at >= 0 {
 		t.Logf("stepstest: %s fails even without a crash: %s", cmp.Or(c.first.runs[at].who, "the run"), c.first.runs[at].failure)
 	}
 	return c.tryPoints()
@@ -96,6 +104,9 @@ func (c *crashTest) runUndisturbed() (err error) {
 	if c.first, err = newTrial(c, never).run(); err != nil {
 		return err
 	}
+	if err := c.checkStatus(c.first.last); err != nil {
+		return err
+	}
 	if c.second, err = newTrial(c, never).run(); err != nil {
 		return err
 	}
@@ -103,6 +114,17 @@ func (c *crashTest) runUndisturbed() (err error) {
 		return unscripted(d)
 	}
 	return nil
+}
+
+func (c *crashTest) checkStatus(last runReport) error {
+	if c.Status == "" || last.status == c.Status {
+		return nil
+	}
+	why := last.failure
+	if last.status == event.StatusWaiting {
+		why = "It asks a question. Set Answer."
+	}
+	return finding("Without a crash, %s ends as %s, not as %s.\n%s", cmp.Or(last.who, "the run"), last.status, c.Status, why)
 }
 
 // tryPoints tries several points at once. It returns the error of the earliest one that fails.

@@ -9,10 +9,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/runlog/runlog/client"
@@ -204,7 +207,7 @@ func TestSkipAndCheck(t *testing.T) {
 	asleep := await.Value(t, "the run sleeps", read, func(r event.Run) bool { return r.Wait != nil && r.Wait.For == event.WaitTime })
 	broken := func(context.Context, event.Run) error { return errors.New("broken") }
 	for want, agent := range map[string]steps.Agent{
-		`^{1 \[\]}$`: shop("charge"), `r charge#1 An earlier host`: shop("pay"), `fails before it calls the step charge#1: broken`: broken,
+		`^{1 \[\] 0}$`: shop("charge"), `r charge#1 An earlier host`: shop("pay"), `fails before it calls the step charge#1: broken`: broken,
 	} {
 		got, err := steps.Check(t.Context(), c.Client, agent, steps.CheckOptions{Agent: "shop"})
 		if err != nil || !regexp.MustCompile(want).MatchString(fmt.Sprint(got)) {
@@ -271,5 +274,51 @@ func TestCheckOfManyRuns(t *testing.T) {
 		if t.Logf("%+v: %v", o, time.Since(began)); err != nil || got.Checked != want || len(got.Diverged) != diverged {
 			t.Errorf("%+v: %d of %d runs diverge, want %d of %d: %v", o, len(got.Diverged), got.Checked, diverged, want, err)
 		}
+		if got.LeftOut != runs-want {
+			t.Errorf("%+v: %d runs are left out, want %d", o, got.LeftOut, runs-want)
+		}
 	}
+}
+
+func TestStatusAndMetadata(t *testing.T) {
+	t.Parallel()
+	newAgent := func(stepstest.Effect) steps.Agent {
+		return func(ctx context.Context, run event.Run) error {
+			if string(run.Metadata) != `{"user":"ann"}` {
+				return errors.New("no user")
+			}
+			return do(ctx, "pay", nothing)
+		}
+	}
+	o := stepstest.Options{Timeout: await.Limit, Status: event.StatusCompleted}
+	if _, err := stepstest.TryCrashes(t, newAgent, o); !regexp.MustCompile(`ends as failed, not as completed.\n.*no user`).MatchString(fmt.Sprint(err)) {
+		t.Errorf("an agent that always fails: %v", err)
+	}
+	o.Metadata = map[string]string{"user": "ann"}
+	stepstest.CrashTest(t, newAgent, o)
+}
+
+// stopping keeps the message of Fatal.
+type stopping struct {
+	testing.TB
+	message chan string
+}
+
+func (s stopping) Fatal(args ...any) {
+	s.message <- fmt.Sprint(args...)
+	runtime.Goexit()
+}
+
+func TestAFrozenClockIsNamed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := stopping{t, make(chan string)}
+		go func() {
+			defer close(s.message)
+			stepstest.NewCluster(s)
+		}()
+		if got := <-s.message; !strings.Contains(got, "synctest") {
+			t.Errorf("NewCluster says %q", got)
+		}
+	})
 }

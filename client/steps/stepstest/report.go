@@ -19,6 +19,7 @@ import (
 type report struct {
 	history
 	runs []runReport // the first run, and then the others in an order that each trial has
+	last runReport   // the first run, or the one that has got its last answer
 	mask mask
 }
 
@@ -73,6 +74,9 @@ func (t *trial) report(ctx context.Context, runs []event.Run) (*report, error) {
 			one.failure = err.Error()
 		}
 		r.runs = append(r.runs, one)
+		if s.ThreadID == t.thread() {
+			r.last = one
+		}
 	}
 	order := func(r runReport) string {
 		return show([]any{r.status, r.result, slices.Sorted(slices.Values(r.transcript)), r.questions})

@@ -106,6 +106,11 @@ func (t *trial) ask(ctx context.Context, n client.NewRun, input any) (err error)
 	if input == nil {
 		n.Input = json.RawMessage("{}")
 	}
+	if t.test.Metadata != nil && n.ThreadID == t.thread() {
+		if n.Metadata, err = rawjson.Marshal(t.test.Metadata); err != nil {
+			return fmt.Errorf("stepstest: the metadata of a run: %w", err)
+		}
+	}
 	n.TakeoverMs = new(int64(longLeaseMs))
 	_, err = t.client.CreateRun(ctx, n)
 	return err

@@ -9,6 +9,8 @@
 
 /** A larger difference between the wall clock and the monotonic one means that somebody has set the wall clock. */
 const toleranceMs = 1000;
+/** A test can freeze `Date`. A wait must still end directly after a skip of its length. */
+const toleranceInTestsMs = 2;
 /** Up to this, a difference between two machines may only be the time that an answer has taken. */
 const latencyMs = 2000;
 
@@ -54,7 +56,7 @@ export class Clock {
   /** fromWall converts a time of the host's present wall clock. @param {number} time */
   fromWall(time) {
     const setBack = this.#origin + performance.now() - Date.now();
-    return time + this.#skipped + (Math.abs(setBack) > toleranceMs ? Math.floor(setBack) : 0);
+    return time + this.#skipped + (Math.abs(setBack) > (this.canSkip ? toleranceInTestsMs : toleranceMs) ? Math.floor(setBack) : 0);
   }
 
   /** after returns the time at which a duration from now has surely passed. `now` rounds down. @param {number} ms */

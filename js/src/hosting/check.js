@@ -40,7 +40,10 @@ export async function check(log, agent, options) {
   signal?.throwIfAborted();
   const stop = sharedController(), unfollow = abortWith(signal, stop);
 
-  const runs = openRuns(log, { ...options, max, signal: stop.signal });
+  let leftOut = 0;
+  /** @type {RunInfo | undefined} */
+  let example;
+  const runs = openRuns(log, { ...options, max, signal: stop.signal }, (run) => (leftOut++, (example ??= run)));
   /** @type {Array<Promise<Diverged | undefined | void>>} */
   const verdicts = [];
   const lane = async () => {
@@ -55,7 +58,11 @@ export async function check(log, agent, options) {
   const diverged = (await Promise.all(verdicts)).flatMap((verdict) => verdict ?? []);
   unfollow();
   stop.signal.throwIfAborted();
-  return { checked: verdicts.length, diverged };
+  if (example && verdicts.length === 0) {
+    const agentName = example.agent ? `the agent "${example.agent}"` : "no agent";
+    console.warn(`runlog: check has left out all ${leftOut} open runs. The oldest has ${agentName}. The options agent and prefix select the runs.`);
+  }
+  return { checked: verdicts.length, diverged, ...(leftOut > 0 && { leftOut }) };
 }
 
 /**
@@ -63,16 +70,17 @@ export async function check(log, agent, options) {
  * and `serve` selects by that of the thread.
  * @param {Client} log
  * @param {CheckOptions & { max: number }} options
+ * @param {(run: RunInfo) => void} onLeftOut gets the other open runs
  * @returns {AsyncGenerator<RunInfo>}
  */
-async function* openRuns(log, { agent, prefix, max, signal }) {
-  const query = await filterQuery(log, { agent, status: "running", signal }, { order: "asc" });
+async function* openRuns(log, { agent, prefix, max, signal }, onLeftOut) {
+  const query = await filterQuery(log, { status: "running", signal }, { order: "asc" });
   const start = log._tenant.inCluster(prefix ?? "");
   let count = 0;
   for await (const run of rowsOf(log._nodes, "runs", query, signal)) {
-    if ((run.agent || undefined) !== (agent ?? undefined) || !(run.runId.startsWith(start) || run.threadId.startsWith(start))) continue;
-    yield run;
-    if (++count === max) return;
+    const matches = (run.agent || undefined) === (agent ?? undefined) && (run.runId.startsWith(start) || run.threadId.startsWith(start));
+    if (matches && count++ < max) yield run;
+    else onLeftOut(run);
   }
 }
 

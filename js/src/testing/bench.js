@@ -1,5 +1,5 @@
 import { pause } from "../platform/pause.js";
-import { longestSkipMs } from "./cluster.js";
+import { jump, longestSkipMs } from "./cluster.js";
 import { reportOf } from "./report.js";
 /** @import { Trial } from "./trial.js" */
 
@@ -18,24 +18,27 @@ const settleMs = 250;
  * several times of one trial. So each trial sees its waits end in their real order.
  */
 export class Bench {
-  #cluster;
+  #url;
   #timeoutMs;
   /** @type {Map<Trial, Running>} */
   #running = new Map();
   /** The number of trials that start or stop. */
   #moving = 0;
-  #skippedMs = 0;
+  /** How far the time of the log is ahead of `performance.now`. A test can have set `Date` to any time. */
+  #aheadMs;
   /** @type {Promise<unknown>} */
   #skip = Promise.resolve();
   #isDriving = false;
   #lookMs = shortestLookMs;
 
   /**
-   * @param {import("../../testing.js").TestCluster} cluster
+   * @param {string} url of the node
+   * @param {number} now the time of its log
    * @param {number} timeoutMs how long a trial may work
    */
-  constructor(cluster, timeoutMs) {
-    this.#cluster = cluster;
+  constructor(url, now, timeoutMs) {
+    this.#url = url;
+    this.#aheadMs = now - performance.now();
     this.#timeoutMs = timeoutMs;
   }
 
@@ -94,7 +97,7 @@ export class Bench {
    * @param {Trial} trial
    */
   async #look(trial) {
-    const rest = await trial.rest(this.#skippedMs);
+    const rest = await trial.rest(this.#aheadMs);
     if (!rest || rest.dueAt < Infinity) return rest;
     if (rest.runs.some(({ ended }) => !ended) && performance.now() < rest.since + settleMs) return undefined;
     const obstacle = trial.obstacle(rest.runs);
@@ -104,8 +107,7 @@ export class Bench {
   /** @param {number} dueAt */
   async #skipTo(dueAt) {
     const ms = Math.min(Math.max(Math.ceil(dueAt - performance.now()), 0), longestSkipMs);
-    await this.#cluster.skip(ms);
-    this.#skippedMs += ms;
+    this.#aheadMs = (await jump(this.#url, ms)) - performance.now();
     for (const trial of this.#running.keys()) trial.skipped();
   }
 

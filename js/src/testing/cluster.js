@@ -6,12 +6,11 @@ import { createInterface } from "node:readline";
 import { runlog } from "../../index.js";
 import { problemOf } from "../cluster/foreign.js";
 import { wrong } from "../options/checks.js";
+import { directFetch } from "./direct-fetch.js";
+import { needRealTimers, watchTimers } from "./timers.js";
 
 /** The most that one skip can move the time: 400 days. */
 export const longestSkipMs = 400 * 86_400_000;
-
-// A test can replace the global `fetch` to script its model.
-const { fetch } = globalThis;
 
 const advice = "Install the package @runlog/cli with npm, put runlog on the PATH, or set RUNLOG_BINARY to its file.";
 
@@ -20,11 +19,16 @@ const advice = "Install the package @runlog/cli with npm, put runlog on the PATH
  * @returns {Promise<import("../../testing.js").TestCluster>}
  */
 export async function testCluster() {
+  await needRealTimers();
   const { url, end } = await startNode(process.env.RUNLOG_BINARY || packagedBinary() || "runlog");
-  const log = runlog(url);
+  await jump(url, 0).catch(async (cause) => {
+    await end();
+    throw new Error(`testCluster cannot reach its node: ${cause.message}. If a mock such as msw or nock takes the requests of node:http, let those to 127.0.0.1 pass.`, { cause });
+  });
+  const log = runlog(url, { fetch: directFetch }), unwatch = watchTimers(({ message }) => console.warn(`runlog: ${message}`));
   /** @type {Promise<void> | undefined} */
   let stopped;
-  return { log, url, skip: (ms) => skip(url, ms), stop: () => (stopped ??= log.close().finally(end)) };
+  return { log, url, skip: (ms) => skip(url, ms), stop: () => (stopped ??= log.close().finally(unwatch).finally(end)) };
 }
 
 /** packagedBinary returns the program of a package that is installed beside this one, or in the project. */
@@ -65,13 +69,25 @@ async function startNode(binary) {
 }
 
 /**
- * skip sends its request only once, because a second one would skip again.
  * @param {string} url
  * @param {number} ms
  */
 async function skip(url, ms) {
   if (typeof ms !== "number" || !(ms >= 0 && ms <= longestSkipMs)) throw wrong("the argument of skip", "a number of milliseconds from 0 to that of 400 days", ms);
-  const response = await fetch(`${url}/v1/test/skip`, { method: "POST", body: JSON.stringify({ ms: Math.ceil(ms) }) });
+  await needRealTimers();
+  await jump(url, Math.ceil(ms));
+}
+
+/**
+ * jump moves the time of a node, and returns the new time. It sends its request only once, because a second one would skip again.
+ * @param {string} url
+ * @param {number} ms
+ */
+export async function jump(url, ms) {
+  const response = await directFetch(`${url}/v1/test/skip`, { method: "POST", body: JSON.stringify({ ms }) });
   if (!response.ok) throw await problemOf(response);
-  await response.text();
+  const { now, warning } = await response.json();
+  if (typeof now !== "number") throw new Error("the answer is not from runlog");
+  if (warning) console.warn(`runlog: ${warning}`);
+  return now;
 }

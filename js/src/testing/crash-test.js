@@ -1,14 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
 import { checkCount, checkDuration, wrong } from "../options/checks.js";
 import { Bench } from "./bench.js";
-import { testCluster } from "./cluster.js";
+import { jump, testCluster } from "./cluster.js";
 import { differenceOf, keysIn } from "./difference.js";
 import { Trial } from "./trial.js";
 /** @import { Point } from "./host.js" */
 
 /** @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./report.js").Report }>} Run runs a trial to its end */
 
-const optionNames = ["input", "answer", "agents", "concurrency", "timeoutMs", "declared"];
+const optionNames = ["status", "input", "metadata", "answer", "agents", "concurrency", "timeoutMs", "declared"];
+const statuses = ["completed", "waiting", "failed", "cancelled"];
 const scriptAdvice = "The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes.";
 const rulesAdvice = "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that later code reads? " +
   "Does code outside steps use the clock, a random number, or an order that changes? Does a step use fetchFor(run) in place of fetchFor(step)?";
@@ -21,12 +22,13 @@ const rulesAdvice = "A new host skips finished steps, and runs the code outside 
 export async function crashTest(create, options = {}) {
   if (typeof create !== "function") throw wrong("the first argument of crashTest", "a function that returns the agent", create);
   if (typeof options !== "object" || options === null || Object.keys(options).some((name) => !optionNames.includes(name))) throw wrong("the second argument of crashTest", `an object with only ${optionNames.join(", ")}`, options);
-  const { answer, concurrency = 8, timeoutMs = 30_000 } = options;
+  const { status, answer, concurrency = 8, timeoutMs = 30_000 } = options;
+  if (status !== undefined && !statuses.includes(status)) throw wrong("status", `one of ${statuses.join(", ")}`, status);
   if (answer !== undefined && typeof answer !== "function") throw wrong("answer", "a function", answer);
   checkCount("concurrency", concurrency);
   checkDuration("timeoutMs", timeoutMs);
 
-  const cluster = await testCluster(), bench = new Bench(cluster, timeoutMs);
+  const cluster = await testCluster(), bench = new Bench(cluster.url, await jump(cluster.url, 0), timeoutMs);
   /** @type {Run} */
   const run = async (diesAt) => {
     const trial = new Trial(cluster.url, { ...options, create }, diesAt), ending = await bench.run(trial);
@@ -34,7 +36,7 @@ export async function crashTest(create, options = {}) {
     return { trial, report: ending.report };
   };
   try {
-    return await tryPoints(run, concurrency);
+    return await tryPoints(run, concurrency, status);
   } finally {
     await cluster.stop();
   }
@@ -43,13 +45,19 @@ export async function crashTest(create, options = {}) {
 /**
  * @param {Run} run
  * @param {number} concurrency
+ * @param {string | undefined} status
  */
-async function tryPoints(run, concurrency) {
-  const first = await run(), second = await run();
+async function tryPoints(run, concurrency, status) {
+  const first = await run(), { last } = first.report;
+  if (status !== undefined && last.status !== status) {
+    const why = last.status === "waiting" ? "It asks a question. Pass answer." : (last.error ?? "");
+    throw new Error(`Without a crash, ${last.who || "the run"} ends as ${last.status}, not as ${status}.\n${why}`.trimEnd());
+  }
+  const second = await run();
   if (first.trial.points.length === 0) throw new TypeError("crashTest: the agent must use steps, but it returns events, or throws before its first step", { cause: [...first.trial.seen.values()][0]?.error });
   const chance = differenceOf(second.report, first.report, "in the first run", () => false);
   if (chance) throw new Error(`Two runs without a crash differ.\n${chance.text}\n${scriptAdvice}`);
-  const failed = first.report.runs.find(({ status }) => status === "failed");
+  const failed = first.report.runs.find((one) => one.status === "failed" && (one !== last || status !== "failed"));
   if (failed) console.warn(`runlog: in this crash test, ${failed.who || "the run"} fails even without a crash: ${failed.error}`);
 
   const hasFixedKeys = (/** @type {string} */ name) => isDeepStrictEqual(keysIn(first.report, name), keysIn(second.report, name));

@@ -17,6 +17,7 @@ import { textOf } from "../steps/errors.js";
  * @property {Array<{ step: string, line: string, value?: string }>} steps that its last host has called. They only explain a difference
  * @typedef {Object} Report
  * @property {RunReport[]} runs
+ * @property {RunReport} last the first run, or the one that has got its last answer
  * @property {import("./effects.js").Effects} effects
  * @property {<T>(value: T) => T} withoutIds
  * @property {boolean} interrupted whether the crash has interrupted a step with `repeat: false`
@@ -57,9 +58,10 @@ export async function reportOf(trial, runs) {
       steps: hosts.findLast(({ probes }) => probes.has(runId))?.probes.get(runId)?.called.map((called) => ({ ...called, line: String(called.line) })) ?? [],
     });
   });
+  const last = reports[runs.findLastIndex(({ threadId }) => threadId === trial.threadId)];
   const orderOf = (/** @type {RunReport} */ { who, status, result, transcript }) => JSON.stringify([who, status, result, transcript.map((message) => JSON.stringify(message)).sort()]);
   reports.sort((a, b) => Number(a.who !== "") - Number(b.who !== "") || (orderOf(a) < orderOf(b) ? -1 : 1));
-  return { runs: reports, effects, withoutIds, interrupted: hosts.some(({ interrupted }) => interrupted.length > 0) };
+  return { runs: reports, last, effects, withoutIds, interrupted: hosts.some(({ interrupted }) => interrupted.length > 0) };
 }
 
 /**
@@ -69,7 +71,7 @@ export async function reportOf(trial, runs) {
  * @param {RunInfo[]} runs
  */
 function nameOf(trial, run, runs) {
-  const thread = runs.filter(({ threadId }) => threadId === run.threadId), answers = thread.indexOf(run);
+  const thread = runs.filter(({ threadId }) => threadId === run.threadId), answers = thread.findIndex(({ runId }) => runId === run.runId);
   const after = answers > 0 ? ` after answer ${answers}` : "";
   if (run.threadId === trial.threadId) return after && `the run${after}`;
   const input = trial.seen.get(thread[0].runId)?.input ?? {};

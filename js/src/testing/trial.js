@@ -6,6 +6,7 @@ import { wrong } from "../options/checks.js";
 import { isSource } from "../sources/source.js";
 import { textOf } from "../steps/errors.js";
 import { stepsMember } from "../steps/scope.js";
+import { directFetch } from "./direct-fetch.js";
 import { Effects } from "./effects.js";
 import { Host } from "./host.js";
 /** @import { Agent, CrashTestOptions, Effect, Question } from "../../testing.js" */
@@ -61,7 +62,7 @@ export class Trial {
   constructor(url, subject, diesAt = () => false) {
     this.#subject = subject;
     this.#diesAt = diesAt;
-    this.log = /** @type {Client} */ (/** @type {unknown} */ (new Runlog(url, { leaseMs: 600_000, takeoverMs: 600_000 })));
+    this.log = /** @type {Client} */ (/** @type {unknown} */ (new Runlog(url, { fetch: directFetch, leaseMs: 600_000, takeoverMs: 600_000 })));
     /** What the ids of all its runs and threads begin with. */
     this.prefix = `${crypto.randomUUID().slice(0, 8)}:`;
     this.threadId = `${this.prefix}thread`;
@@ -74,7 +75,7 @@ export class Trial {
 
   async start() {
     const { agents } = await (this.#living = this.#startHost());
-    await this.log.ask(/** @type {Record<string, unknown>} */ (this.#subject.input ?? {}), { threadId: this.threadId, runId: `${this.prefix}run` });
+    await this.log.ask(/** @type {Record<string, unknown>} */ (this.#subject.input ?? {}), { threadId: this.threadId, runId: `${this.prefix}run`, metadata: this.#subject.metadata });
     const onEnd = (/** @type {{ runId: string, error?: unknown }} */ { runId, error }) => {
       this.changes++;
       if (error !== undefined) Object.assign(this.seen.get(runId) ?? {}, { error });
@@ -86,10 +87,10 @@ export class Trial {
 
   /**
    * rest answers the open questions. It returns nothing while a run works, or can begin to work.
-   * @param {number} skippedMs how far the log is ahead of this process
+   * @param {number} aheadMs how far the time of the log is ahead of `performance.now`
    * @returns {Promise<Rest | undefined>}
    */
-  async rest(skippedMs) {
+  async rest(aheadMs) {
     if (this.#broken) throw this.#broken.error;
     if (this.stillRests) return this.#rest;
     if (!this.#hostRests) return undefined;
@@ -99,7 +100,7 @@ export class Trial {
     await Promise.all(holds.map(({ waits }) => waits?.lookAtWatched()));
     const since = performance.now();
     const sleeps = holds.flatMap(({ waits, clock }) => waits?.open.map(({ until = Infinity }) => until - clock.now()) ?? []);
-    const timeouts = open.map(({ timeoutAt = Infinity }) => timeoutAt - Date.now() - skippedMs);
+    const timeouts = open.map(({ timeoutAt = Infinity }) => timeoutAt - since - aheadMs);
     const dues = [...sleeps, ...timeouts].filter(Number.isFinite);
     this.#rest = { dueAt: since + Math.min(...dues), hasRace: dues.length > 1, runs, since, changes };
     return this.stillRests ? this.#rest : undefined;
@@ -213,7 +214,8 @@ export class Trial {
         const question = /** @type {Question} */ ({ ...asked, ...asked.interrupt });
         resume.push({ interruptId: asked.interruptId, status: "resolved", payload: await answer?.(question) });
       }
-      if (resume.length > 0) await this.log.ask({ resume }, { threadId, agent, runId: `${this.prefix}answer-${this.#answered.size}` });
+      const metadata = threadId === this.threadId ? this.#subject.metadata : undefined;
+      if (resume.length > 0) await this.log.ask({ resume }, { threadId, agent, metadata, runId: `${this.prefix}answer-${this.#answered.size}` });
     }
     return asking.length > 0;
   }

@@ -5,11 +5,12 @@ import contextlib
 import dataclasses
 import sys
 import time
-from collections.abc import AsyncIterator
+from collections import Counter
 from dataclasses import dataclass
 
 from ._cluster._appends import Appends
-from ._cluster._lists import Filter, query_of, read_rows
+from ._cluster._lists import read_rows
+from ._cluster._nodes import logger
 from ._errors import RunlogError, describe
 from ._events import Json
 from ._holding._leases import Hold, Leases
@@ -39,33 +40,39 @@ class Checked:
     checked: int
     """The number of runs."""
     diverged: list[Diverged]
+    left_out: int = dataclasses.field(default=0, compare=False)
+    """The number of open runs that `agent`, `prefix` and `max` do not select."""
 
 
-async def check(host: Host, agent: Agent, name: str | None, prefix: str, limit: int | None) -> Checked:
-    """Replays the selected runs."""
+async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix: str, limit: int | None) -> Checked:
+    """Replays the selected runs. The ids of all runs or threads that the program can see begin with `tenant`."""
     lanes = asyncio.Semaphore(_LANES)
     tasks: list[asyncio.Task[Diverged | None]] = []
+    left_out = Counter[str | None]()  # by agent
     try:
-        async for run in _open_runs(host, name, prefix):
+        async for run in read_rows(host.nodes, "runs", {"status": "running", "order": "asc"}):
+            if not _has_prefix(run, tenant):
+                continue
+            if (its_name := run.get("agent") or None) != name or not _has_prefix(run, prefix) or len(tasks) == limit:
+                left_out[its_name] += 1
+                continue
             await lanes.acquire()
             replay = _Replay(host, run, agent)
             replay.begun.add_done_callback(lambda _: lanes.release())
             tasks.append(asyncio.create_task(replay.run()))
-            if len(tasks) == limit:
-                break
-        return Checked(len(tasks), [one for one in await asyncio.gather(*tasks) if one])
+        if left_out and not tasks:
+            warning = "check has left out all %d open runs. The oldest has agent=%r. `agent` and `prefix` select runs"
+            logger.warning(warning, left_out.total(), next(iter(left_out)))
+        return Checked(len(tasks), [one for one in await asyncio.gather(*tasks) if one], left_out.total())
     finally:
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def _open_runs(host: Host, name: str | None, prefix: str) -> AsyncIterator[Json]:
+def _has_prefix(run: Json, prefix: str) -> bool:
     """The list of an older node can only select by the id of the run, and `serve` selects by that of the thread."""
-    query = {"status": "running", "order": "asc"} | await query_of(Filter(agent=name), host.levels)
-    async for run in read_rows(host.nodes, "runs", query):
-        if (run.get("agent") or None) == name and any(run[id].startswith(prefix) for id in ("runId", "threadId")):
-            yield run
+    return any(run[id].startswith(prefix) for id in ("runId", "threadId"))
 
 
 class _NoLeases(Leases):

@@ -318,7 +318,7 @@ class Client:
         fn, name = _function_and_name(fn, agent)
         if max is not None and (type(max) is not int or max < 1):
             raise ValueError(f"max must be a whole number from 1, not {max!r}")
-        found = await check(self._host(False), fn, name, self._tenant.in_cluster(prefix), max)
+        found = await check(self._host(False), fn, name, self._tenant.prefix, self._tenant.in_cluster(prefix), max)
         diverged = [dataclasses.replace(one, run_id=self._tenant.in_program(one.run_id)) for one in found.diverged]
         return dataclasses.replace(found, diverged=diverged)
 

@@ -7,6 +7,7 @@ from collections.abc import Awaitable
 from dataclasses import dataclass
 from typing import Any
 
+import httpx
 import pytest
 
 import runlog
@@ -212,3 +213,59 @@ async def test_an_old_host_gives_the_run_back(node: TestCluster, monkeypatch: py
         for task in serving:
             task.cancel()
     assert (await node.log.run(run_id))["epoch"] == 3
+
+
+async def test_check_counts_the_runs_that_it_leaves_out(node: TestCluster, caplog: pytest.LogCaptureFixture) -> None:
+    for thread_id in ("a:1", "a:2", "b:1"):
+        await node.log.ask({}, agent="bakery", thread_id=thread_id)
+    async with runlog.Client(node.url, tenant="a") as log:
+        for options, left_out in ({}, 0), ({"max": 1}, 1), ({"prefix": "1"}, 1):
+            assert (await log.check(with_steps(), agent="bakery", **options)).left_out == left_out
+        assert "left out" not in caplog.text
+        assert (await log.check(with_steps())).left_out == 2
+    assert "all 2 open runs. The oldest has agent='bakery'" in caplog.text
+
+
+async def test_status_and_metadata_apply_after_an_answer() -> None:
+    async def agent(run: runlog.Run) -> None:
+        assert run.metadata == {"user": "ann"}
+        await run.step("look", lambda _: None)
+        if not run.input.get("resume"):
+            run.interrupt("ok")
+        elif not run.input["resume"][0]["payload"]:
+            raise ValueError("no money")
+
+    options: dict[str, Any] = {"status": "completed", "metadata": {"user": "ann"}}
+    await crash_test(lambda _: agent, answer=lambda _: True, **options)
+    with pytest.raises(CrashTestFailed, match=r"after answer 1 ends as failed, not as completed.\n.*no money"):
+        await crash_test(lambda _: agent, answer=lambda _: False, **options)
+    with pytest.raises(CrashTestFailed, match="Pass answer"):
+        await crash_test(lambda _: agent, **options)
+
+
+async def test_a_skip_warns_of_a_run_in_work(node: TestCluster) -> None:
+    httpx.post(f"{node.url}/v1/runs", json={"runId": "busy", "holder": "h"}).raise_for_status()
+    with pytest.warns(UserWarning, match="still works on run busy"):
+        await node.skip(1)
+
+
+async def test_a_mocked_httpx_and_a_frozen_date(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(httpx.AsyncClient, "send", None)
+    monkeypatch.setattr(time, "time", lambda: 1e9)
+    await crash_test(bakery, status="completed")
+
+
+async def test_a_skip_ends_a_sleep_under_a_frozen_date(node: TestCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(time, "time", lambda: 1e9 + 0.0005)
+    serving = asyncio.create_task(node.log.serve(lambda run: run.sleep("short", 3)))
+    run_id = await node.log.ask({})
+    await node.skip(3)
+    await node.skip(0)
+    assert (await node.log.run(run_id))["status"] == "completed"
+    serving.cancel()
+
+
+def test_a_frozen_event_loop_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(asyncio.BaseEventLoop, "time", lambda _: 1.0)
+    with pytest.raises(RuntimeError, match="frozen"):
+        asyncio.run(crash_test(bakery))

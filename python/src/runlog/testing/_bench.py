@@ -3,12 +3,11 @@
 import asyncio
 import functools
 import math
-import time
 from collections.abc import Iterable
 
 from .._run import Run
 from ._report import Report, report_of
-from ._test_cluster import LONGEST_SKIP, TestCluster
+from ._test_cluster import LONGEST_SKIP, TestCluster, jump
 from ._trial import Trial
 
 Ending = Report | str
@@ -21,7 +20,10 @@ _SETTLE_TIME = 0.25  # a run that waits for its caller or for a limit becomes re
 class Bench:
     """Skips time only while all trials rest, and only until something is due. So waits end in their real order."""
 
-    def __init__(self, cluster: TestCluster, timeout: float) -> None:
+    def __init__(self, cluster: TestCluster, now: float, timeout: float) -> None:
+        """`now` is the time of the log. A test can have frozen the clocks of the module `time`."""
+        self._clock = asyncio.get_running_loop().time
+        self._ahead = now - self._clock()
         self._cluster, self._timeout = cluster, timeout
         self._trials: dict[str, Trial] = {}  # by their prefixes
         self._time_left: dict[Trial, float] = {}  # of the running ones
@@ -59,12 +61,15 @@ class Bench:
             server.cancel()
         await asyncio.gather(*self._servers.values(), return_exceptions=True)
 
+    def _now(self) -> float:
+        return self._clock() + self._ahead
+
     async def _work(self, name: str | None, run: Run) -> object:
         return await self._trials[run.thread_id.partition(":")[0] + ":"].work(run, name)
 
     async def _round(self) -> dict[Trial, Ending]:
-        began, trials = time.monotonic(), [*self._time_left]
-        dues = dict(zip(trials, await asyncio.gather(*(trial.rest(self._skipped) for trial in trials)), strict=True))
+        began, trials = self._clock(), [*self._time_left]
+        dues = dict(zip(trials, await asyncio.gather(*(trial.rest(self._now) for trial in trials)), strict=True))
         all_rest = None not in dues.values() and all(trial.still_rests for trial in trials)
         due = min((due for due in dues.values() if due is not None), default=math.inf)
         self._stuck_since = min(self._stuck_since, began) if all_rest and due == math.inf else math.inf
@@ -74,7 +79,8 @@ class Bench:
             self._stuck_since = math.inf
             return dict(zip(over, await asyncio.gather(*map(_ending_of, over)), strict=True))
         if skips := all_rest and due < math.inf:
-            await self._cluster.skip(seconds := min(math.ceil(max(due, 0) * 1000) / 1000, LONGEST_SKIP))
+            seconds = min(math.ceil(max(due, 0) * 1000) / 1000, LONGEST_SKIP)
+            self._ahead = await jump(self._cluster.url, seconds) - self._clock()
             self._skipped += seconds
             for probe in (probe for trial in trials for probe in trial.probes):
                 probe.hold.clock.skip_to(round(self._skipped * 1000))  # otherwise the next round could skip again
@@ -82,7 +88,7 @@ class Bench:
             await asyncio.sleep(_LOOK_TIME)
         for trial in trials:
             if skips or dues[trial] is None:
-                self._time_left[trial] -= time.monotonic() - began
+                self._time_left[trial] -= self._clock() - began
         late = [trial for trial in trials if self._time_left[trial] <= 0]
         return {trial: f"It still works after {self._timeout:g} s, {trial.place()}." for trial in late}
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any
+from typing import Any, Literal, get_args
 
 from .._run import Agent
 from .._times import seconds_of
@@ -16,8 +16,10 @@ from ._difference import difference_of
 from ._effects import Effect
 from ._host import Point
 from ._report import Report
-from ._test_cluster import TestCluster
+from ._test_cluster import TestCluster, jump
 from ._trial import Agents, Subject, Trial
+
+_Status = Literal["completed", "waiting", "failed", "cancelled"]
 
 _SCRIPT_ADVICE = (
     "The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes."
@@ -44,8 +46,10 @@ class CrashTestResult:
 async def crash_test(
     create: Callable[[Effect], Agent | Awaitable[Agent]],
     *,
+    status: _Status | None = None,
     agent: AnyAgent | None = None,
     input: Any = None,
+    metadata: dict[str, Any] | None = None,
     answer: Callable[[dict[str, Any]], Any] | None = None,
     agents: Agents | Callable[[Effect], Agents] | None = None,
     concurrency: int = 8,
@@ -57,7 +61,10 @@ async def crash_test(
     run must have the same status, result, transcript and effects. After a crash inside a step with `repeat=False`, the
     run must only end, and that step's effects must not come twice. Sleeps are skipped.
 
+    - `status` is what the run must reach without a crash. After answers, the last run counts. Without it, an agent that
+      always fails in the same way passes the test.
     - `agent` and `input` are those of `Client.ask`. An agent that takes a typed input needs its TypedAgent.
+    - `metadata` is that of the run, and of the runs that get its answers.
     - `answer` gets each question, and returns the payload of its answer.
     - `agents` has the agents of children by their names or TypedAgents. It can also be a function that gets `effect`
       and returns them.
@@ -68,16 +75,18 @@ async def crash_test(
     """
     if not callable(create) or not (answer is None or callable(answer)):
         raise TypeError("the first argument of crash_test and `answer` must be functions")
+    if status is not None and status not in get_args(_Status):
+        raise ValueError(f"status must be one of {', '.join(get_args(_Status))}, not {status!r}")
     if type(concurrency) is not int or concurrency < 1:
         raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
     if not isinstance(input := written_input({} if input is None else input, agent), dict):
         raise TypeError(f"input must be a dict, not {type(input).__name__}. For a typed input, pass the TypedAgent")
-    subject, seconds = Subject(create, agent, input, answer, agents or {}), seconds_of(timeout, "timeout")
+    subject, seconds = Subject(create, agent, input, metadata, answer, agents or {}), seconds_of(timeout, "timeout")
     async with TestCluster() as cluster:
-        bench = Bench(cluster, seconds)
+        bench = Bench(cluster, await jump(cluster.url, 0), seconds)
         try:
             test = _CrashTest(bench, lambda dies_at: Trial(cluster.log, subject, dies_at))
-            return CrashTestResult(await test.run(concurrency))
+            return CrashTestResult(await test.run(concurrency, status))
         finally:
             await bench.close()
 
@@ -86,12 +95,17 @@ class _CrashTest:
     def __init__(self, bench: Bench, new_trial: Callable[[Callable[[Point], bool]], Trial]) -> None:
         self._bench, self._new_trial = bench, new_trial
 
-    async def run(self, concurrency: int) -> int:
-        (first, wanted), (second, other) = await self._undisturbed(), await self._undisturbed()
+    async def run(self, concurrency: int, status: _Status | None) -> int:
+        first, wanted = await self._undisturbed()
+        if status not in (None, (last := wanted.last).status):
+            why = "It asks a question. Pass answer." if last.status == "waiting" else last.error
+            outcome = f"{last.who or 'the run'} ends as {last.status}, not as {status}"
+            raise CrashTestFailed(f"Without a crash, {outcome}.\n{why}".rstrip())
+        second, other = await self._undisturbed()
         if difference := difference_of(other, wanted, "in the first run"):
             fork = _fork_of(first.points, second.points)
             raise CrashTestFailed(f"Two runs without a crash differ.\n{difference.text}\n{fork}{_SCRIPT_ADVICE}")
-        for run in (run for run in wanted.runs if run.status == "failed"):
+        for run in (run for run in wanted.runs if run.status == "failed" and (run is not last or not status)):
             warning = f"in this crash test, {run.who or 'the run'} fails even without a crash: {run.error}"
             warnings.warn(warning, stacklevel=3)
         fixed_keys = [name for name, keys in wanted.keys.items() if keys == other.keys[name]]

@@ -38,6 +38,8 @@ class Report:
     """One trial."""
 
     runs: list[RunReport]
+    last: RunReport
+    """The first run, or the one that has got its last answer."""
     effects: Effects
     keys: dict[str, list[str]]
     """The keys of each effect, in a form that two trials can share."""
@@ -75,10 +77,11 @@ async def report_of(trial: Trial) -> Report:
             has_parallel_steps=any(probe.has_parallel_steps for probe in probes),
         )
         reports.append(report)
+    *_, last = (one for one, run in zip(reports, trial.runs, strict=True) if run["threadId"] == trial.thread_id)
     reports.sort(key=lambda one: (one.who, one.status, repr(one.result), sorted(map(repr, one.transcript))))
     names = dict.fromkeys(one.name for one in trial.effects.all)
     keys = {name: sorted(_plain(trial.effects.keys_of(name), pattern)) for name in names}
-    return Report(reports, trial.effects, keys, any(host.interrupted for host in trial.hosts))
+    return Report(reports, last, trial.effects, keys, any(host.interrupted for host in trial.hosts))
 
 
 def _name_of(trial: Trial, run: Json, ids: re.Pattern[str]) -> str:

@@ -2,18 +2,22 @@
 
 import asyncio
 import importlib
+import json
 import os
 import shutil
+import ssl
 import subprocess
 import tempfile
+import threading
+import warnings
 import weakref
 from collections.abc import Generator
 from datetime import timedelta
 from typing import Any
 
-import httpx
-
 from .._client import Client
+from .._cluster._connections import Connections
+from .._cluster._http import Request
 from .._cluster._nodes import milliseconds
 from .._times import seconds_of
 
@@ -49,6 +53,7 @@ class TestCluster:
     def log(self) -> Client:
         """A client for the running event loop. It is closed with the cluster, or with that loop."""
         loop = asyncio.get_running_loop()
+        _need_moving_clock()
         if loop not in self._clients:
             client = Client(self.url, lease=600, takeover=600)
             self._clients[loop] = client, loop.create_task(_keep_open(client, self))
@@ -59,14 +64,11 @@ class TestCluster:
 
         It first waits until the hosts have stored the waits that they have begun. Sleeps, delays between attempts,
         `start_at`, schedules, the timeouts of runs and calls, and the expiry of questions become due. Leases do not.
+        If a step still runs after ten seconds, it jumps with a warning.
         """
         if (seconds := seconds_of(time, "the time of a skip")) > LONGEST_SKIP:
             raise ValueError(f"a skip takes at most 400 days, and its unit is the second, not {time}")
-        # The client would repeat a failed request, and so skip twice. A node without TLS needs no certificates.
-        async with httpx.AsyncClient(trust_env=False, verify=False, timeout=None) as http:
-            answer = await http.post(f"{self.url}/v1/test/skip", json={"ms": milliseconds(seconds)})
-        if not answer.is_success:
-            raise RuntimeError(f"the node has refused the skip: {answer.text}")
+        await jump(self.url, seconds)
 
     async def stop(self) -> None:
         """Closes `log`, ends the node, and deletes its data."""
@@ -106,6 +108,39 @@ def test_cluster() -> TestCluster:
 
 
 vars(test_cluster)["__test__"] = False
+
+
+async def jump(url: str, seconds: float) -> float:
+    """Moves the time of a node, and returns the new time in seconds since 1970."""
+    _need_moving_clock()
+    # The client would repeat a failed request, and so skip twice. A test can have mocked httpx.
+    connections = Connections(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
+    try:
+        body = json.dumps({"ms": milliseconds(seconds)}).encode()
+        answer = await connections.send(Request("POST", url, "/v1/test/skip", (), body, silence=600))
+        text = (await answer.read()).decode()
+    finally:
+        await connections.close()
+    if not answer.is_success:
+        raise RuntimeError(f"the node has refused the skip: {text}")
+    skipped = json.loads(text)
+    if "warning" in skipped:
+        warnings.warn(skipped["warning"], stacklevel=3)
+    return float(skipped["now"] / 1000)
+
+
+def _need_moving_clock() -> None:
+    """Hosts share their event loop with the test. If its timers never fire, the test would hang without a word."""
+    clock = asyncio.get_running_loop().time
+    began = clock()
+    for _ in range(100):  # a tick of the clock can take 16 ms
+        if clock() != began:
+            return
+        threading.Event().wait(0.001)  # a test can have mocked time.sleep
+    raise RuntimeError(
+        "the test kit needs real timers, but the clock of the event loop is frozen. With freezegun, pass tick=True or "
+        "real_asyncio=True. The time of runs moves with skip, and crash_test skips sleeps by itself"
+    )
 
 
 def _find_binary() -> str:

@@ -3,7 +3,6 @@
 import asyncio
 import copy
 import math
-import time
 import uuid
 from collections.abc import Callable, Mapping
 from contextvars import ContextVar
@@ -33,6 +32,7 @@ class Subject:
     create: Callable[[Effect], Any]
     agent: AnyAgent | None
     input: Json
+    metadata: Json | None
     answer: Callable[[Json], Any] | None
     agents: Agents | Callable[[Effect], Agents]
 
@@ -97,7 +97,7 @@ class Trial:
         probe.result, execution.result_is_stored = execution.for_caller(result), is_stored
         return result
 
-    async def rest(self, skipped: float) -> float | None:
+    async def rest(self, time_of_log: Callable[[], float]) -> float | None:
         """Answers the open questions. If no run works or can begin, it returns the seconds until something is due."""
         if self._broken:
             raise self._broken
@@ -113,7 +113,7 @@ class Trial:
             return None
         await asyncio.gather(*(waits.refresh() for waits in held.values()), return_exceptions=True)
         self._changes_at_look = changes
-        timeouts = [run["timeoutAt"] / 1000 - time.time() - skipped for run in open if "timeoutAt" in run]
+        timeouts = [run["timeoutAt"] / 1000 - time_of_log() for run in open if "timeoutAt" in run]
         return min([math.inf, *timeouts, *(w.seconds_left for w in held.values())]) if self.still_rests else None
 
     def obstacle(self) -> str | None:
@@ -183,7 +183,9 @@ class Trial:
         self._changes += 1
         ids = {"runId": f"{self.prefix}run-{len(self._answered)}", "threadId": thread_id}  # a list selects by run id
         input = {name: value for name, value in input.items() if name not in ids}
-        await self.log._session.asking.ask(ids | {"input": input, "agent": agent, "takeoverMs": 600_000}, None)
+        metadata = self._subject.metadata if thread_id == self.thread_id else None
+        members = {"input": input, "agent": agent, "metadata": metadata, "takeoverMs": 600_000}
+        await self.log._session.asking.ask(ids | members, None)
 
     async def _answer(self) -> bool:
         """Creates the runs that answer new questions, and returns whether there were any."""
