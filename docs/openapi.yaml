@@ -1005,7 +1005,7 @@ paths:
       tags: [service]
       summary: Move the time of a node of runlog dev --temporary. Other nodes do not have this route.
       description: >-
-        The node first waits until all runs only wait, or until they make no progress. Then its time jumps once, and it answers when
+        The node first waits until all runs only wait, and at most 10 s for running steps. Then its time jumps once, and it answers when
         the waits, timeouts and schedules that became due are handled. Leases and takeover windows do not move. A repetition skips again.
       requestBody:
         required: true
@@ -1017,7 +1017,7 @@ paths:
           description: The time of the log, and the sum of all skips.
           content:
             application/json:
-              schema: {type: object, required: [now, skippedMs], properties: {now: {type: integer}, skippedMs: {type: integer}}}
+              schema: {type: object, required: [now, skippedMs], properties: {now: {type: integer}, skippedMs: {type: integer}, warning: {type: string, description: Names a run that still worked at the jump.}}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/test/clock:
     post:
