@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps traces agents frameworks prerelease release notices ci
+.PHONY: help build test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps traces llama agents frameworks prerelease release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -64,6 +64,9 @@ steps: ## test the rules of steps with all pairs of languages and more random pr
 
 traces: ## test the traces of runs with the receiver of the OpenTelemetry Collector and with its SDKs (needs Node and micromamba)
 	./conformance/traces/run
+
+llama: ## test the durable fetch and the histories with the real llama-server (needs Node and micromamba)
+	./conformance/models/llama/run
 
 agents: ## kill the hosts of Claude Code, Codex, Gemini CLI, opencode and Qwen Code in each situation (AGENTS="claude codex")
 	AGENTS="$(AGENTS)" ./conformance/host/agents/run long

@@ -77,13 +77,14 @@ class EventJoiner {
   frames = [];
   /** @type {Json[]} */
   #items = [];
-  /** The types of the items that readers have got, by their indexes. @type {Map<number, string>} */
+  /** The types of the items that readers have got, by their indexes. @type {Map<unknown, string>} */
   #shown = new Map();
   isOver = false;
 
   /** @param {Json} event */
   add(event) {
-    const { type, item } = event, at = event.output_index ?? 0, isDone = type === "response.output_item.done";
+    const { type, item } = event, isDone = type === "response.output_item.done";
+    const at = event.output_index ?? event.item_id ?? item?.id; // llama.cpp sends no index
     if (type === "response.completed" || type === "response.incomplete") return this.#end(event);
     if (isDone) this.#items.push(event);
     if (item && !this.#shown.has(at) && (isDone || isBuiltInItem(item))) {

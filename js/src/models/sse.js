@@ -34,6 +34,7 @@ async function* eventsOf(body) {
       [name, data, bare] = ["", [], []];
     } else if (line.startsWith("data:")) data.push(line.slice("data:".length));
     else if (line.startsWith("event:")) name = line.slice("event:".length).trim();
+    else if (line.startsWith("error:")) [name, data] = ["error", [line.slice("error:".length)]]; // older versions of llama.cpp
     else if (bare.length > 0 || line.startsWith("{")) bare.push(line);
   }
 }

@@ -118,6 +118,8 @@ class Reception:
                 self.wants_more = False
             elif self.wants_more and name != "ping":
                 frame = json.loads(data)
+                if name == "error" and not frame.get("error"):
+                    frame = {"error": frame}
                 if self.wire.has_event_names and name:
                     frame.setdefault("type", name)
                 self._take(frame)

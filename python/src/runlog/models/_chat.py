@@ -40,7 +40,7 @@ class Chat(Wire):
             index, delta = choice.get("index") or 0, choice.get("delta") or {}
             joined = self._choices.setdefault(index, _Choice(index))
             if index == 0:
-                self._show(delta, has_text=bool(joined.delta.get("content")))
+                self._show(delta, has_text=any(texts_of(joined.delta.get("content"))))
             joined.take(choice, delta)
 
     def take_whole(self, body: Json) -> None:

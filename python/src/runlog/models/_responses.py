@@ -38,6 +38,7 @@ class Responses(Wire):
         self._end = ""
         self._response: Json = {}
         self._items: dict[int, Json] = {}
+        self._indexes: dict[str, int] = {}  # by the id of an item
         self._shown: dict[int, object] = {}  # the type of each item, by its index
 
     def continued(self) -> list[str]:
@@ -53,7 +54,10 @@ class Responses(Wire):
                 yield Result(str(item.get("call_id")), text_of(item.get("output")))
 
     def take(self, frame: Json) -> None:
-        kind, index = frame.get("type"), frame.get("output_index") or 0
+        kind, index = frame.get("type"), frame.get("output_index")
+        if index is None:  # llama.cpp sends none
+            id = frame.get("item_id") or (frame.get("item") or {}).get("id")
+            index = self._indexes.setdefault(id, len(self._indexes)) if id else 0
         self._response = frame.get("response") or self._response
         if kind in ("response.output_text.delta", "response.refusal.delta"):
             self._shown[index] = "message"

@@ -38,6 +38,8 @@ class Events:
             self._data.append(value.removeprefix(b" "))
         elif field == b"event":
             self._name = value.removeprefix(b" ")
+        elif field == b"error":  # older versions of llama.cpp
+            self._name, self._data = field, [value]
         elif not line:
             name, data = self._name, b"\n".join(self._data)
             self._name, self._data = b"", []

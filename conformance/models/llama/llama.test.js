@@ -1,0 +1,51 @@
+// The real llama-server accepts each history, in its three formats.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { after, it } from "node:test";
+import { Anthropic } from "@anthropic-ai/sdk";
+import { fetchFor, historyFor } from "@runlog/client/models";
+import { OpenAI } from "openai";
+import { freePorts, kill, until } from "../../../js/tests/stage.js";
+import { cluster, play, said } from "../stage.js";
+import { tinyModel } from "./model.js";
+
+const folder = mkdtempSync(join(tmpdir(), "runlog-")), file = join(folder, "tiny.gguf"), port = await freePorts(), url = `http://127.0.0.1:${port}`, model = crypto.randomUUID();
+writeFileSync(file, tinyModel());
+const grammar = 'root ::= "<think>Moon " [a-z]{6} "</think>Flöde " [a-z]{6}';
+const server = spawn(process.env.LLAMA_SERVER, ["--model", file, "--alias", model, "--offline", "--host", "127.0.0.1", "--port", port, "--threads", 1, "--jinja", "--grammar", grammar], { stdio: "ignore" });
+after(() => kill(server).then(() => rmSync(folder, { recursive: true })));
+await until("llama-server has the model", () => fetch(`${url}/v1/models`).then(async (response) => response.ok && (await response.text()).includes(model), () => false));
+
+const schema = { type: "object", properties: { port: { type: "string" } }, required: ["port"] }, tool = { name: "tide", parameters: schema };
+const apis = {
+  openai: [(options) => new OpenAI(options).chat.completions, { tools: [{ type: "function", function: tool }], tool_choice: "required" }],
+  responses: [(options) => new OpenAI(options).responses, { tools: [{ type: "function", ...tool }], tool_choice: "required" }],
+  anthropic: [(options) => new Anthropic({ ...options, baseURL: url }).messages, { tools: [{ name: tool.name, input_schema: schema }], tool_choice: { type: "any" } }],
+};
+
+/** turn answers a question, and returns the new lines of the transcript. */
+async function turn({ api, stream, named, threadId }, more) {
+  const played = await play(async (run) => {
+    const client = apis[api][0]({ fetch: fetchFor(run, { retry: { attempts: 1 } }), baseURL: `${url}/v1`, apiKey: "none" });
+    const answer = await client.create({ model, max_tokens: 80, stream, ...more, ...(await historyFor(run, api, named ? { model } : {})) });
+    if (stream) await Array.fromAsync(answer);
+    for (const { id } of (await cluster.log.history(threadId)).messages.at(-1).toolCalls ?? []) await run.tool(id, () => "low");
+  }, { threadId, input: { messages: [{ id: crypto.randomUUID(), role: "user", content: "When?" }] } });
+  assert.ifError(played.error);
+  return said(played).slice(1).join("\n");
+}
+
+for (const api of Object.keys(apis)) {
+  for (const [stream, named] of [[false, false], [false, true], [true, false], [true, true]]) {
+    it(`${api}, ${stream ? "with" : "without"} a stream, ${named ? "with" : "without"} own answers`, async () => {
+      const chat = { api, stream, named, threadId: crypto.randomUUID() }, words = /^reasoning: Moon \w{6}\nassistant: Flöde \w{6}$/;
+      assert.match(await turn(chat), words);
+      assert.match(await turn(chat, apis[api][1]), /^call: tide\{"port": ?"Kiel"\}\ntool: low$/);
+      assert.match(await turn(chat), words);
+    });
+  }
+}
