@@ -17,6 +17,8 @@ Json = dict[str, Any]
 
 
 async def send(run: Any, exchange: Json, requests: list[str]) -> Any:
+    """Returns the reply to one request. `requests` gets those that reach the provider."""
+
     def provider(_: httpx.Request) -> httpx.Response:
         requests.append(exchange["path"])
         headers = {"content-type": exchange["contentType"]}
@@ -34,6 +36,7 @@ async def send(run: Any, exchange: Json, requests: list[str]) -> Any:
 
 
 async def work(log: runlog.Client, job: Json) -> Json:
+    """Returns the result of a job."""
     result: Json = {"requests": []}
 
     async def agent(run: Any) -> None:
@@ -56,6 +59,7 @@ async def work(log: runlog.Client, job: Json) -> Json:
 
 
 async def report(log: runlog.Client, job: Json) -> None:
+    """Writes the result or the error of a job."""
     try:
         result = await work(log, job)
     except Exception:
@@ -64,6 +68,7 @@ async def report(log: runlog.Client, job: Json) -> None:
 
 
 async def main() -> None:
+    """Reads jobs until the input ends."""
     tasks = []
     async with runlog.Client([sys.argv[1]], lease=120) as log:
         while line := await asyncio.to_thread(sys.stdin.buffer.readline):
