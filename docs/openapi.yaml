@@ -2908,6 +2908,7 @@ components:
             scheduleId: {type: string}
             next: {type: array, items: {type: integer}, description: "The next three times in milliseconds since 1970-01-01 UTC, also during a pause."}
             lastRunId: {$ref: "#/components/schemas/Id"}
+            blocked: {type: boolean, description: "The last run, or a retry of it, is open. Until it ends, the next times get no run. Absent if false."}
             skipped: {type: integer, description: "How many times in a row got no run, because the last run was open or the key had expired. Absent if 0."}
             expiresAt: {type: integer, description: "When the schedule's key expires. Later times create no run, until a PUT with another key."}
     Summary:

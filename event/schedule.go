@@ -88,6 +88,8 @@ type Schedule struct {
 	ExpiresAt Time `json:"expiresAt,omitempty"`
 	// Skipped is how many times in a row got no run, because the last run was still open or the key had expired.
 	Skipped uint64 `json:"skipped,omitempty"`
+	// Blocked says that the last run, or a retry of it, is open. Until it ends, the next times get no run.
+	Blocked bool `json:"blocked,omitempty"`
 }
 
 // SchedulePage is a part of the list of schedules, in order of their ids. Its JSON is part of the API.

@@ -594,6 +594,8 @@ export interface Schedule extends Omit<ScheduleOptions, "signal"> {
   /** The next three times in milliseconds since 1970, also during a pause. */
   next: number[];
   lastRunId?: string;
+  /** The last run is open. Until it ends, the next times get no run. */
+  blocked?: boolean;
   /** How many times in a row got no run, because the last run was open or the key had expired. */
   skipped?: number;
   /** When the key that has set the schedule expires. Later times create no run. */

@@ -10,8 +10,8 @@ import { get, withCursor } from "./node/request.js";
 import { relatives } from "./run/family.js";
 import { lasted } from "./run/imported.js";
 import { named, summaryCells, summaryHeads } from "./summary.js";
-import { ago, duration, epochMark, number, roughly } from "./text/words.js";
-import { agentLink, status, waitDetail, waits } from "./waiting.js";
+import { ago, briefId, duration, number, roughly } from "./text/words.js";
+import { status, waitDetail, waits } from "./waiting.js";
 
 /** @import { Frame, Run } from "./types.d.ts" */
 
@@ -73,7 +73,7 @@ export async function open(frame) {
   frame.show("Runs", () => html`
     <div class="bar"><h1>Runs</h1>
       <div class="choices" role="group" aria-label="Status">${["", ...statuses].map((s) => html`<button aria-pressed=${String((query.get("status") ?? "") === s)}
-        title=${s === "running" ? "All open runs, also those that wait for a host" : nothing} @click=${() => filter("status", s)}>${s || "all"}</button>`)}</div>
+        title=${s === "running" ? "All open runs, also those that wait for a host" : nothing} @click=${() => filter("status", s)}>${s === "waiting" ? "waiting for an answer" : s || "all"}</button>`)}</div>
       <select aria-label="Waits for" @change=${(/** @type {Event} */ e) => filter("wait", /** @type {HTMLSelectElement} */ (e.target).value)}>
         <option value="">Waits for…</option>${Object.entries(waits).map(([value, words]) => html`<option value=${value} ?selected=${query.get("wait") === value}>Waits for ${words}</option>`)}</select>
       <input aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}
@@ -81,7 +81,7 @@ export async function open(frame) {
       ${filters.periodMenu()}${filters.toggle(frame.draw)}<div class="actions">${bulk.buttons(() => filters.forRequest())}${copyCurl(() => curl(path()))}</div></div>
     ${filters.others()}${bulk.dialog()}
     ${!runs ? html`<p class="empty">Loading…</p>` : runs.length > 0 ? html`<table class="list" aria-label="Runs">
-      <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col">Holder or error</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
+      <thead><tr><th scope="col">Run</th><th scope="col">Agent</th><th scope="col">Status</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
       <tbody>${repeat(runs, (r) => r.runId, (r) => row(r, changed.has(r.runId), causes.of(r)))}</tbody></table>` : html`<div class="empty">${next ? "None of the newest runs matches." : query.size > 0 ? "No run matches."
         : html`No run yet. <code>runlog demo</code> shows one, and this command begins one:<pre>${curl("/v1/runs/hello/events", '[{"type":"RUN_STARTED"}]')}</pre>`}</div>`}
     ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older runs</button>` : nothing}`, () => bulk.drawn());
@@ -105,18 +105,14 @@ export async function open(frame) {
 function row(r, changed, error) {
   const quiet = Date.now() - r.updatedAt, ms = lasted(r, Date.now()), detail = waitDetail(r);
   return html`<tr data-run-id=${r.runId} data-status=${r.status} data-changed=${String(changed)}>
-    ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, r.summary, html`${r.threadId === r.runId ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" aria-label="Thread ${r.threadId}">${r.threadId}</a>`}${agentLink(r)}${relatives(r)}`)}
-    <td>${status(r)}${detail ? html`<span class="below detail" title=${detail}>${detail}</span>` : nothing}</td>
-    ${error ? html`<td class="error" title=${error}><span>${error}</span></td>` : html`<td class="ids holder">${holder(r)}</td>`}
+    ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, r.summary, html`${relatives(r)}${r.threadId === r.runId ? nothing
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" aria-label="Thread ${r.threadId}">thread ${briefId(r.threadId)}</a>`}`)}
+    ${r.agent ? html`<td class="ids agent"><a href="/ui/?${new URLSearchParams({ agent: r.agent })}" aria-label="agent ${r.agent}" title="All runs of ${r.agent}">${r.agent}</a></td>`
+      : html`<td class="none dim">–</td>`}
+    <td class=${error ? "error" : nothing} title=${r.lease?.holder ? `Last host: ${r.lease.holder}` : nothing}>${status(r)}${detail ? html`<span class="below detail" title=${detail}>${detail}</span>` : nothing}
+      ${error ? html`<div title=${error}>${error}</div>` : nothing}</td>
     ${summaryCells(r.summary)}
     <td class="number wider">${number(r.tail)}</td>
     <td class="number wide">${ms === undefined ? html`<span class="dim">–</span>` : duration(ms)}</td>
     <td>${!r.ended && !r.wait && quiet >= silent ? html`<span class="warn">silent for ${roughly(quiet)}</span>` : ago(r.updatedAt)}</td></tr>`;
-}
-
-/** @param {Run} run */
-function holder({ lease, wait, epoch, ended }) {
-  if (!lease || wait && wait.for !== "host" && lease.state !== "lapsed") return html`<span class="dim">–</span>`;
-  return html`${epochMark(epoch)} ${ended || lease.state === "held" ? nothing : html`<b class="warn">${lease.state === "lapsed" ? "expired" : lease.state}</b> `}${lease.holder}`;
 }

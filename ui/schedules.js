@@ -57,7 +57,8 @@ const row = (s, allPaused) => html`<tr data-schedule-id=${s.scheduleId}>
   <td><span class="id">${s.scheduleId}</span>
     <span class="links">${agentLink(s)} ${s.lastRunId ? html`<a class="thread" href="/ui/runs/${encodeURIComponent(s.lastRunId)}">last run</a>` : nothing}</span></td>
   <td><code>${s.cron}</code><span class="below">${s.zone ?? "UTC"}</span></td>
-  <td>${s.paused || allPaused ? html`<span class="pill" data-wait="pause">paused</span>` : times(s)}
+  <td>${s.paused || allPaused ? html`<span class="pill" data-wait="pause">paused</span>`
+    : s.blocked ? html`<span class="pill" data-wait="run">waits for its last run</span><div class="dim">It skips each time until that run ends.</div>` : times(s)}
     ${s.skipped ? html`<div class="warn">Has skipped its last ${s.skipped === 1 ? "time" : `${s.skipped} times`}</div>` : nothing}
     ${s.expiresAt ? html`<div class="warn">${s.expiresAt > Date.now() ? "Ends" : "Has ended"} with its key on ${dateAndTime(s.expiresAt)}</div>` : nothing}</td></tr>`;
 

@@ -1,7 +1,7 @@
 // What a run or a thread is about, in a few words and numbers.
 import { html, nothing } from "./vendor/lit-html/lit-html.js";
 import { bare } from "./text/markup.js";
-import { number, short } from "./text/words.js";
+import { briefId, number, short } from "./text/words.js";
 import { tokensInWords } from "./tokens.js";
 
 /** @import { Drawn, Summary } from "./types.d.ts" */
@@ -12,7 +12,7 @@ import { tokensInWords } from "./tokens.js";
  */
 export function named(href, id, summary, beside = nothing) {
   const title = bare(summary?.title ?? "").trim();
-  return html`<td class="named">${title ? html`<a class="title" href=${href} title=${title} dir="auto">${title}</a>` : nothing}<a class="id" href=${href}>${id}</a>${beside}</td>`;
+  return html`<td class="named">${title ? html`<a class="title" href=${href} title=${title} dir="auto">${title}</a>` : nothing}<a class="id" href=${href} title=${id} aria-label=${id}>${briefId(id)}</a>${beside}</td>`;
 }
 
 /** The heads of the columns that summaryCells fills. */

@@ -63,6 +63,8 @@ export interface Schedule {
   paused: boolean;
   next: number[];
   lastRunId?: string;
+  /** The last run is open. Until it ends, the next times get no run. */
+  blocked?: boolean;
   /** How many times in a row got no run. */
   skipped?: number;
   /** When the key that has set it expires. */

@@ -24,13 +24,15 @@ export const either = (words) => new Intl.ListFormat("en-GB", { type: "disjuncti
  */
 export function status({ status, ended, wait, skipped, takenBy, pendingInterrupts, stoppedBy }) {
   if (status === "failed" && stoppedBy === "timeout") return html`<span class="pill" data-status="failed">timed out</span>`;
-  if (status === "waiting" && pendingInterrupts === 0) return html`<span class="pill" data-status="closed" title="Its questions were answered or withdrawn, or have expired">closed</span>`;
+  if (status === "waiting" && pendingInterrupts === 0) return html`<span class="pill" data-status="closed" title="Its questions were answered or withdrawn, or have expired. It waits for nothing">question closed</span>`;
+  if (status === "waiting") return html`<span class="pill" data-status="waiting">waits for an answer</span>`;
   if (ended || !wait) return pill(takenBy ? "taken" : skipped ? "skipped" : status);
   return html`<span class="pill" data-wait=${wait.for}>waits for ${awaited(wait.for)}</span>`;
 }
 
 /** Says in a few words what exactly a run waits for. It is empty if the status says all. @param {Run} run */
-export function waitDetail({ wait, limit, epoch, deferOn }) {
+export function waitDetail({ wait, limit, epoch, deferOn, lease, ended }) {
+  if (!ended && lease?.state === "lapsed") return "its host is silent";
   if (wait?.for === "caller" && deferOn) return `runs if ${either(deferOn)}`;
   if (wait?.until) return `${wait.for !== "time" ? "at most" : epoch > 0 ? "continues in" : "starts in"} ${counting(wait.until - Date.now())}`;
   return wait?.for === "limit" && limit ? `${limit.key}, at most ${limit.max}` : "";

@@ -79,6 +79,9 @@ test("the page shows the schedules of a prefix, page by page", async () => {
   await row("acme:109").waitFor();
   await page.getByLabel("Schedule id begins with").fill("beta:");
   await row("acme:109").waitFor({ state: "hidden" });
+  await row("beta:often").getByText("waits for its last run").waitFor();
+  assert.doesNotMatch(await row("beta:often").innerText(), /, in \d/);
+  await accessible(page);
   await row("beta:often").getByRole("link", { name: "last run" }).click();
   await page.getByText("Scheduled for").waitFor();
   assert.deepEqual(errors, []);
@@ -95,4 +98,24 @@ test("the page offers only what a key may do", async () => {
   await tenant.page.getByText("The list of agents needs the permission").waitFor();
   assert.deepEqual(await tenant.page.locator("tr[data-schedule-id] .id").allInnerTexts(), ["own:digest"]);
   assert.deepEqual([...observer.errors, ...tenant.errors], []);
+});
+
+test("with UUIDs, each row shows its agent and what it waits for, also on a phone", async () => {
+  const runId = `uuid:${crypto.randomUUID()}`, agent = "refunds";
+  await ask(runId, { agent, threadId: crypto.randomUUID(), input: { messages: [{ id: "q", role: "user", content: "Please refund my order from last Tuesday." }] } });
+  await api("POST", "/v1/claims", { holder: "host-7f3a9c", agent, leaseMs: 600_000 });
+  const body = JSON.stringify({ type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [{ id: "ok", reason: "approval" }] } });
+  await node.fetch(`${url}/v1/runs/${runId}/events`, { method: "POST", body, headers: { authorization: `Bearer ${node.root}`, "run-epoch": "1" } });
+  const { page, errors } = await visit("/ui/?prefix=uuid:"), row = page.locator(`tr[data-run-id="${runId}"]`);
+  await row.getByText("waits for an answer").waitFor();
+  for (const width of [1280, 700, 390]) {
+    await page.setViewportSize({ width, height: 800 });
+    assert.ok(await row.getByRole("link", { name: agent }).evaluate((link) => {
+      const { right, top } = link.getBoundingClientRect();
+      return document.elementFromPoint(right - 2, top + 5) === link;
+    }), `the agent is hidden at ${width}`);
+    await accessible(page);
+  }
+  assert.doesNotMatch(await row.innerText(), /host-7f3a9c/);
+  assert.deepEqual(errors, []);
 });

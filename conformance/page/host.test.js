@@ -246,7 +246,7 @@ test("the list of questions answers those of a run together, and the thread says
   await accessible(page);
   await staysText(page, errors);
   await page.goto(`${url}/ui/runs?status=waiting&threadId=ask:two`);
-  assert.equal(await page.locator(`[data-run-id="${id}"] .pill`).innerText(), "closed");
+  assert.equal(await page.locator(`[data-run-id="${id}"] .pill`).innerText(), "question closed");
   await page.getByRole("link", { name: id, exact: true }).click();
   await page.getByText("Ended with a question, which is no longer open.").waitFor();
 });

@@ -1,7 +1,7 @@
 // A tool call: its name, its arguments, how long it took, and its result.
 import { html, nothing } from "../vendor/lit-html/lit-html.js";
 import { bare, output } from "../text/markup.js";
-import { counting, duration } from "../text/words.js";
+import { bytes, counting, duration } from "../text/words.js";
 import { importOf } from "./imported.js";
 
 /** @import { Call, Message, Run } from "../types.d.ts" */
@@ -25,9 +25,12 @@ export function took(call, run, now) {
 export function contentText(content) {
   if (content === undefined || content === null) return "";
   if (typeof content === "string") return content;
-  if (!Array.isArray(content)) return JSON.stringify(content);
+  if (!Array.isArray(content)) return JSON.stringify(content, withoutData);
   return content.map((part) => part.text ?? `[${[part.type ?? "part", part.mimeType, part.filename].filter(Boolean).join(" ")}]`).join("\n");
 }
+
+/** The activity of a generated file has all its bytes in a URL. @param {string} name @param {unknown} value */
+const withoutData = (name, value) => name === "url" && typeof value === "string" && value.startsWith("data:") ? `[${bytes(Math.round(value.length * 3 / 4))} of data]` : value;
 
 /** The beginning of a text, in one line. @param {string} text */
 function brief(text) {

@@ -3,7 +3,7 @@ import { html, nothing } from "../vendor/lit-html/lit-html.js";
 import { repeat } from "../vendor/lit-html/directives/repeat.js";
 import { get, Problem, runPath } from "../node/request.js";
 import { named } from "../summary.js";
-import { ago, count } from "../text/words.js";
+import { ago, briefId, count } from "../text/words.js";
 import { either, status } from "../waiting.js";
 
 /** @import { Run, Tokens } from "../types.d.ts" */
@@ -30,9 +30,9 @@ export const tokensWithChildren = async (id) => (await get(`${runPath(id)}/usage
 const address = (id) => `/ui/runs/${encodeURIComponent(id)}`;
 
 /** Links to the caller of a run, to the run that it retries, and to the run that has taken it. @param {Run} run */
-export const relatives = ({ callerRunId, retryOf, takenBy }) => html`${retryOf ? html`<a class="thread" href=${address(retryOf)} title="The run that this one continues">retry of ${retryOf}</a>` : nothing}${
-  callerRunId ? html`<a class="thread" href=${address(callerRunId)} title="The run that has called this one">called by ${callerRunId}</a>` : nothing}${
-  takenBy ? html`<a class="thread" href=${address(takenBy)} title="The run that has taken the messages of this one">taken by ${takenBy}</a>` : nothing}`;
+export const relatives = ({ callerRunId, retryOf, takenBy }) => html`${retryOf ? html`<a class="thread" href=${address(retryOf)} title="The run that this one continues">retry of ${briefId(retryOf)}</a>` : nothing}${
+  callerRunId ? html`<a class="thread" href=${address(callerRunId)} title="The run that has called this one">called by ${briefId(callerRunId)}</a>` : nothing}${
+  takenBy ? html`<a class="thread" href=${address(takenBy)} title="The run that has taken the messages of this one">taken by ${briefId(takenBy)}</a>` : nothing}`;
 
 /** @param {string} id the caller @param {Children | undefined} children @param {number} until later ones are not shown @param {boolean} live the shown moment is the present one */
 export function childrenTable(id, children, until, live) {

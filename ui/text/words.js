@@ -74,3 +74,6 @@ export function shortened(text, width) {
   const fits = Math.floor((width - 9) / 6.7);
   return fits >= text.length ? text : fits > 4 ? text.slice(0, fits - 1) + "…" : "";
 }
+
+/** An id for a list. Of a UUID it keeps both ends, because some kinds begin with the time. @param {string} id */
+export const briefId = (id) => id.replace(/([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{8}([0-9a-f]{4})/gi, "$1…$2");

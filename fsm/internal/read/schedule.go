@@ -72,6 +72,9 @@ func (rd ScheduleReader) showSchedule(s *stored.Schedule, now event.Time) event.
 		ID: s.ID, SchedulePlan: s.SchedulePlan, Paused: s.Paused, Next: []event.Time{}, LastRunID: s.LastRun,
 		ExpiresAt: state.ScheduleExpiry(rd.state.AccessKeys, s), Skipped: s.Skipped,
 	}
+	rd.state.Mu.RLock()
+	v.Blocked = len(rd.state.OpenRuns.InThread(event.ThreadID(s.LastRun))) > 0
+	rd.state.Mu.RUnlock()
 	table, next, err := timesOf(s)
 	if err != nil {
 		return v
