@@ -15,14 +15,14 @@ const maxDeltaBytes = 64 << 10
 // maxDeltas limits the deltas that wait for an append.
 const maxDeltas = event.MaxBatchEvents / 2
 
-// liveText streams the messages of one attempt. Text that arrives during an append shares the next one.
+// liveText streams the messages and the progress of one attempt. Text that arrives during an append shares the next one.
 type liveText struct {
 	writer *writer
 
 	mu      sync.Mutex
 	changed sync.Cond // signalled when waiting is taken, and when sending becomes false
 	waiting []delta
-	bytes   int             // of the text in waiting
+	bytes   int             // of the text and the events in waiting
 	partial map[span]string // the first bytes of a character whose other bytes have not come yet
 	sending bool            // a goroutine runs send
 	closed  bool
@@ -31,9 +31,11 @@ type liveText struct {
 	first   func() // see afterFirst
 }
 
+// delta is a part of a message, or a progress event.
 type delta struct {
-	message span
-	text    []byte
+	message  span
+	text     []byte
+	progress *event.Event
 }
 
 func newLiveText(w *writer) *liveText {
@@ -48,7 +50,7 @@ func (l *liveText) say(message span, text string) {
 	text = l.partial[message] + text
 	delete(l.partial, message)
 	for text != "" && !l.closed && l.err == nil {
-		if l.bytes >= maxDeltaBytes || len(l.waiting) >= maxDeltas {
+		if l.isFull() {
 			l.changed.Wait()
 			continue
 		}
@@ -67,6 +69,29 @@ func (l *liveText) say(message span, text string) {
 		l.callFirst()
 	}
 }
+
+// report streams a valid event. A proxy can reject a large one, so that one has an append of its own.
+func (l *liveText) report(e event.Event) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	large := len(e.Raw) > maxDeltaBytes
+	for l.sending && (large || l.isFull()) {
+		l.changed.Wait()
+	}
+	switch {
+	case l.closed || l.err != nil:
+	case large:
+		if err := l.writer.append(e); !isRejected(err) {
+			l.err = err
+		}
+	default:
+		l.waiting = append(l.waiting, delta{progress: &e})
+		l.bytes += len(e.Raw)
+		l.wake()
+	}
+}
+
+func (l *liveText) isFull() bool { return l.bytes >= maxDeltaBytes || len(l.waiting) >= maxDeltas }
 
 // afterFirst makes the first text wait until it is stored, and then call f.
 func (l *liveText) afterFirst(f func()) {
@@ -102,6 +127,11 @@ func (l *liveText) add(message span, text string) {
 	last := &l.waiting[len(l.waiting)-1]
 	last.text = append(last.text, text...)
 	l.bytes += len(text)
+	l.wake()
+}
+
+// wake starts to send what waits. The caller holds the mutex.
+func (l *liveText) wake() {
 	if !l.sending {
 		l.sending = true
 		go l.send() // close waits for it
@@ -119,6 +149,10 @@ func (l *liveText) send() {
 		l.mu.Unlock()
 		var events []event.Event
 		for _, d := range deltas {
+			if d.progress != nil {
+				events = append(events, *d.progress)
+				continue
+			}
 			if !slices.Contains(started, d.message) {
 				started, events = append(started, d.message), append(events, d.message.start())
 			}

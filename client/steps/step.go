@@ -40,6 +40,19 @@ func (s *Step) Reasoning(delta string) {
 	s.live.say(span{reasoningSpan, s.messageID + "-reasoning"}, delta)
 }
 
+// Progress stores a CUSTOM event at once, in order with the step's text. It stays if the step fails or is cut off. An
+// event that is too large or too deep for the cluster is dropped.
+func (s *Step) Progress(name string, value any) {
+	raw, err := rawjson.Marshal(members{"type": "CUSTOM", "name": name, "value": value})
+	if err != nil {
+		s.add(fmt.Errorf("the value of the progress %s: %w", name, err))
+		return
+	}
+	if e, err := event.ParseEvent(raw); err == nil {
+		s.live.report(e)
+	}
+}
+
 // ToolCall adds a tool call to the step's assistant message. It is stored with the step's result, or never. arguments
 // is JSON text in a string or a []byte, or any other value that is then encoded as JSON.
 func (s *Step) ToolCall(id, name string, arguments any) {

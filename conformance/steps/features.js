@@ -98,6 +98,7 @@ export const features = [
   ["step.text", "Step.text", "steps.Step.Text"],
   ["step.reasoning", "Step.reasoning", "steps.Step.Reasoning"],
   ["step.toolCall", "Step.tool_call", "steps.Step.ToolCall"],
+  ["step.progress", "Step.progress", "steps.Step.Progress"],
   ["step.emit", "Step.emit", "steps.Step.Emit"],
   ["step.usage", "Step.usage", "steps.Step.Usage steps.Usage", Object.fromEntries(optionNames.usage.map((name) => [name, { python: "tokens" }]))],
 

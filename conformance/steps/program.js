@@ -21,6 +21,7 @@
  * @property {boolean} [json] returns `{ word }`
  * @property {boolean} [speaks] streams the word before its gate, and a full stop after it
  * @property {boolean} [thinks] streams the word as reasoning. Python has no method for that
+ * @property {number[]} [progress] before it speaks, it reports a text of each of these lengths as `data-progress`
  * @property {string[]} [calls] the ids of the tool calls that it makes
  * @property {boolean} [asks] interrupts the run with the word
  * @property {"write"} [needs] of its question

@@ -1,5 +1,6 @@
-// What a host stores beside the results of steps: the cause of a failure, tokens, start records and the return value.
+// What a host stores beside the results of steps: the cause of a failure, progress, tokens, start records and the return value.
 import assert from "node:assert/strict";
+import { until } from "../../js/tests/stage.js";
 import { stop } from "./office.js";
 import { call, fail, quick, returns, spent, step } from "./program.js";
 
@@ -33,6 +34,19 @@ export const reports = {
     assert.deepEqual([tree.failure.message, tree.steps[0].status, tree.steps[0].attempts[0].host], [failure.message, "failed", lease.holder]);
     const [begin, end] = await run.records();
     assert.deepEqual([begin.host, typeof end.tookMs], [lease.holder, "number"]);
+    await stop(host);
+  },
+
+  async "progress is live and in order, stays after a failure, and is dropped if it is too large"(office) {
+    const lengths = [...Array.from({ length: 1200 }, (_, i) => i % 10), 100_000, 1];
+    const { run, job } = await office.ask([step("a", { progress: lengths }), step("b", { progress: [2, 17 << 20, 3], uncaught: true })]);
+    const reported = async () => (await run.events()).filter(({ type }) => type === "CUSTOM").map(({ name, value }) => (name === "data-progress" ? value.length : name));
+    const host = office.serve();
+    await job.message("gate", "a");
+    await until("the progress", async () => (await reported()).length >= lengths.length);
+    await job.openAll("a").fail("a");
+    await run.ended("completed");
+    assert.deepEqual(await reported(), [...lengths, 2, 3, "b"]);
     await stop(host);
   },
 

@@ -103,6 +103,7 @@ export class Interpreter {
     const signal = it.deaf ? undefined : step.signal;
     const word = await ask(this.job, "began", { label, key: step.key, attempt: step.attempt }, signal);
     if (it.tokens) step.usage({ provider: "p", model: "m", inputTokens: it.tokens, outputTokens: 1, cachedInputTokens: 2 });
+    for (const length of it.progress ?? []) step.progress("data-progress", "x".repeat(length));
     if (it.thinks) step.reasoning(word);
     if (it.speaks) step.text(word);
     for (const id of it.calls ?? []) step.toolCall(id, "f", { word });

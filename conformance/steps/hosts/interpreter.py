@@ -159,6 +159,8 @@ class Interpreter:
         if "tokens" in it:
             counts = {"inputTokens": it["tokens"], "outputTokens": 1, "cachedInputTokens": 2}
             step.usage({"provider": "p", "model": "m", **counts})
+        for length in it.get("progress", ()):
+            step.progress("data-progress", "x" * length)
         if it.get("speaks"):
             step.text(word)
         for call_id in it.get("calls", ()):

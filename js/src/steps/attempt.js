@@ -49,6 +49,7 @@ export class Attempt {
       reasoning: (delta) => void (delta !== "" && this.say("REASONING", `${id}-reasoning`, delta)),
       toolCall: (toolCallId, toolCallName, args) => this.emit(...callEvents({ parentMessageId: id, toolCallId, toolCallName, args })),
       emit: (...events) => this.emit(...events),
+      progress: (name, value) => this.#progress(name, value),
       usage: (tokens) => void this.usage.push(usageOf(tokens)),
       ...scope.forUsers(), // V8 is several times slower with members after a spread
     };
@@ -71,6 +72,15 @@ export class Attempt {
       this.#outbox.stream({ event: write(start), speaker: this, onStored: () => (message.stored = true) });
     }
     if (delta !== "") this.#outbox.say(this, { type: kind === "TEXT" ? "TEXT_MESSAGE_CONTENT" : "REASONING_MESSAGE_CONTENT", messageId, delta });
+  }
+
+  /**
+   * @param {string} name
+   * @param {unknown} value
+   */
+  #progress(name, value = null) {
+    if (typeof name !== "string") throw new TypeError(`the name of progress must be a string, not ${typeof name}`);
+    if (!this.#over) this.#outbox.join(write({ type: "CUSTOM", name, value })).catch(() => {}); // a refusal must not fail the step
   }
 
   /**

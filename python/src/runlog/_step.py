@@ -196,6 +196,16 @@ class Step:
         """Streams a part of the model's reasoning, as `text` does."""
         self._work.reasoning(0).write(delta)
 
+    def progress(self, name: str, value: Any = None) -> None:
+        """Stores a CUSTOM event at once. It stays if the step fails or is cut off.
+
+        An event that the cluster rejects is dropped.
+        """
+        if not isinstance(name, str):
+            raise TypeError(f"the name of progress must be a str, not {type(name).__name__}")
+        if not (self._work.returned or self._work.is_cut_off):
+            self._work.writer.stream_or_drop({"type": "CUSTOM", "name": name, "value": value})
+
     def tool_call(self, id: str, name: str, arguments: dict[str, Any] | str) -> None:
         """Adds a tool call to the step's message. It is stored with the step's result, or never."""
         self._work.call(id, name, arguments)

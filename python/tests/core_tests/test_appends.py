@@ -285,3 +285,24 @@ async def test_shared_text_meets_a_cancel_and_a_takeover(cluster: Cluster, monke
             cluster.post(f"/v1/runs/{cancelled}/cancel", {"withinMs": 600_000})
         await until(lambda: cluster.get(f"/v1/runs/{cancelled}")["status"] == "cancelled")
         assert [deltas_of(cluster, id) for id in (healthy, fenced, cancelled)] == [["a", "b"], ["a"], ["a", "b"]]
+
+
+async def test_rejected_or_late_progress_concerns_no_other_event(cluster: Cluster) -> None:
+    too_deep: list[Any] = []
+    for _ in range(300):
+        too_deep = [too_deep]
+    steps: list[runlog.Step] = []
+
+    def report(step: runlog.Step) -> None:
+        steps.append(step)
+        for value in (1, too_deep, 2):
+            step.progress("data-count", value)
+
+    async def agent(run: runlog.Run) -> None:
+        await run.step("report", report)
+        steps[0].progress("data-count", 3)
+
+    async with runlog.Client(cluster.urls) as log:
+        outcome = await log.record(agent)
+        values = [event["value"] async for _, event in log.tail(outcome.run_id) if event["type"] == "CUSTOM"]
+    assert (outcome.status, values) == ("completed", [1, 2])

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -161,6 +162,9 @@ func (j job) work(ctx context.Context, it instruction, s *steps.Step) (any, erro
 func write(ctx context.Context, it instruction, s *steps.Step, word string) error {
 	if it.Tokens > 0 {
 		s.Usage(steps.Usage{Provider: "p", Model: "m", InputTokens: it.Tokens, OutputTokens: 1, CachedInputTokens: 2})
+	}
+	for _, length := range it.Progress {
+		s.Progress("data-progress", strings.Repeat("x", length))
 	}
 	if it.Thinks {
 		s.Reasoning(word)

@@ -20,6 +20,7 @@ type instruction struct {
 	// Of steps and tools.
 	Once, Fails, Panics, Deaf, JSON, Speaks, Thinks, Asks bool
 	Calls                                                 []string
+	Progress                                              []int
 	Code, Needs                                           string
 	Tokens, Bytes                                         int
 	TimeoutMs, RetryAfterMs, ExpiresMs                    milliseconds

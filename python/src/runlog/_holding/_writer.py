@@ -15,9 +15,10 @@ from .._events import Json, to_bytes
 from ._leases import Hold
 
 _MAX_EVENTS = 1000
+_MAX_DEPTH = 256
 _MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
 _MAX_OTHER_BYTES = 1 << 20
-_MAX_SHARED_BYTES = 16_000  # of an event that `commit_shared` adds to others
+_MAX_SHARED_BYTES = 16_000  # of an event that is added to others
 _MAX_LIVE_BYTES = 900_000  # of an append that several callers share. Proxies often take at most 1 MB
 _MAX_JOINED_BYTES = 64 << 10  # of an event that has several deltas
 _DEFER_TIME = 0.02
@@ -89,6 +90,18 @@ class Writer:
     def stream(self, event: Json) -> None:
         """Appends a small, valid event soon. Any thread may call this."""
         if self._share(to_bytes(event)):
+            self._in_loop(self._wake)
+
+    def stream_or_drop(self, event: Json) -> None:
+        """Like `stream`, for an event that may be too large or too deep. A rejection concerns no other event."""
+        data = to_bytes(event)
+        if len(data) <= _MAX_SHARED_BYTES and data.count(b"[") + data.count(b"{") <= _MAX_DEPTH:
+            self._share(data)
+        elif len(data) <= _MAX_LARGEST_BYTES:
+            with self._lock:
+                if not self.hold.has_stopped:
+                    self._queue.append(_Append([data], len(data), sealed=True, may_be_rejected=True))
+        if not self.hold.has_stopped:
             self._in_loop(self._wake)
 
     def say(self, speaker: str, head: bytes, delta: str) -> None:
@@ -299,7 +312,7 @@ class Writer:
                 if append.joins_next:  # the rejection must concern only the append that has caused it
                     append.joins_next = False
                     continue
-                if not append.stored[0].done():
+                if append.stored and not append.stored[0].done():
                     append.stored[0].set_exception(error)
             except Exception as defect:  # otherwise the steps would wait for ever, while the lease is renewed
                 failure = RunlogError("internal", f"an append has raised {type(defect).__name__}")
