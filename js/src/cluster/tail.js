@@ -1,5 +1,6 @@
 import { RunlogError } from "../error.js";
 import { pause } from "../platform/pause.js";
+import { isHidden, onVisibilityChange } from "../platform/visibility.js";
 import { checkEvents } from "./foreign.js";
 import { lineGroups } from "./lines.js";
 import { runPath, threadPath } from "./nodes.js";
@@ -7,6 +8,8 @@ import { runPath, threadPath } from "./nodes.js";
 
 /** Nodes send something every 15 s. A connection that is silent for longer than this is dead. */
 const silentMs = 20_000;
+/** With HTTP/1.1, all tabs of a browser share six connections to a node. So a hidden tab keeps none, and asks this often. */
+const hiddenPollMs = 2000;
 
 /**
  * tail yields each event after an offset once and in order, through any node. It ends with the run.
@@ -17,7 +20,7 @@ const silentMs = 20_000;
  */
 export async function* tail(nodes, runId, { after, live = true, signal, query = "" }) {
   let next = Number(after ?? -1) + 1; // Last-Event-ID is a text
-  const path = () => runPath(runId, `/events?from=${next}${live ? "" : "&live=false&consistency=linearizable"}${query}`);
+  const path = () => runPath(runId, `/events?from=${next}${query}`);
   for await (const { id, event } of connections(nodes, path, live, signal)) {
     const offset = Number(id);
     if (offset < next) continue;
@@ -28,15 +31,15 @@ export async function* tail(nodes, runId, { after, live = true, signal, query = 
 }
 
 /**
- * follow yields the events of a thread after a cursor, one run after the other. It does not end by itself.
+ * follow yields the events of a thread after a cursor, one run after the other. If it is live, it does not end by itself.
  * @param {Nodes} nodes
  * @param {string} threadId
- * @param {{ after?: string, signal?: AbortSignal, query?: string }} options
+ * @param {{ after?: string, live?: boolean, signal?: AbortSignal, query?: string }} options
  * @returns {AsyncGenerator<{ cursor: string, event: any }, void, void>}
  */
-export async function* follow(nodes, threadId, { after: cursor = "c0.0", signal, query = "" }) {
+export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = true, signal, query = "" }) {
   const path = () => threadPath(threadId, `/events?after=${encodeURIComponent(cursor)}${query}`);
-  for await (const { id, event } of connections(nodes, path, true, signal)) {
+  for await (const { id, event } of connections(nodes, path, live, signal)) {
     cursor = id;
     yield { cursor, event };
   }
@@ -52,12 +55,16 @@ export async function* follow(nodes, threadId, { after: cursor = "c0.0", signal,
  */
 async function* connections(nodes, path, live, signal) {
   for (let idle = 0; ; idle++) {
-    const stream = await nodes.send(path(), { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity }, async (response, attempt) => {
+    const polls = live && isHidden();
+    const stream = await nodes.send(path() + (live && !polls ? "" : "&live=false&consistency=linearizable"), { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity }, async (response, attempt) => {
       await checkEvents(response);
       return response.status === 204 || !response.body ? null : { body: response.body, attempt: attempt.keep() };
     });
     if (!stream) return; // the run has ended, and there are no more events
+    const leaveIfHidden = () => live && !polls && isHidden() && stream.attempt.abort(new Error("the tab is hidden"));
+    const unlisten = onVisibilityChange(leaveIfHidden);
     try {
+      leaveIfHidden();
       for await (const received of events(stream)) {
         idle = 0;
         yield received;
@@ -67,11 +74,22 @@ async function* connections(nodes, path, live, signal) {
       signal?.throwIfAborted();
       if (error instanceof RunlogError) throw error;
     } finally {
+      unlisten();
       stream.attempt.release();
+    }
+    if (polls) {
+      await untilNextPoll(signal);
+      continue;
     }
     nodes.next();
     await pause(Math.min(2000, 20 * 2 ** idle) * (0.5 + Math.random() / 2), signal);
   }
+}
+
+/** untilNextPoll ends early if the tab is shown. @param {AbortSignal | undefined} signal */
+function untilNextPoll(signal) {
+  let unlisten = () => {};
+  return isHidden() && Promise.race([pause(hiddenPollMs, signal), new Promise((shown) => (unlisten = onVisibilityChange(shown)))]).finally(unlisten);
 }
 
 /**

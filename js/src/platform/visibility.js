@@ -1,0 +1,15 @@
+// Whether a browser shows this page. Other runtimes have no document.
+const scope = /** @type {any} */ (globalThis);
+
+export const isHidden = () => scope.document?.visibilityState === "hidden";
+
+/**
+ * onVisibilityChange adds a listener, and returns the function that removes it.
+ * @param {(event: unknown) => unknown} listener
+ * @returns {() => void}
+ */
+export function onVisibilityChange(listener) {
+  const { document } = scope;
+  document?.addEventListener?.("visibilitychange", listener);
+  return () => document?.removeEventListener?.("visibilitychange", listener);
+}
