@@ -1,5 +1,5 @@
 import type { ChatTransport, ModelMessage, OutputInterface, StreamTextResult, ToolLoopAgent, ToolSet, UIMessage, streamText } from "ai";
-import type { AgentEvent, History, LoopOptions, RecordContext, Step } from "./index.js";
+import type { AgentEvent, AskOptions, History, LoopOptions, RecordContext, Step } from "./index.js";
 import type { PageClient } from "./page.js";
 
 declare module "ai" {
@@ -42,7 +42,7 @@ export declare function invoke<CallOptions, Tools extends ToolSet, Runtime exten
   options?: InvokeOptions<Parameters<ToolLoopAgent<CallOptions, Tools, Runtime, Output>["stream"]>[0], Tools>,
 ): Promise<StreamTextResult<Tools, Runtime, Output>>;
 
-/** Returns a conversation for `useChat`. An answer is one message. Its id is the id of its question with `-answer`. */
+/** Returns a conversation for `useChat`. An answer is one message. Its id is the id of its question with `-answer`, or the `answerId` of `chatResponse`. */
 export declare function toUIMessages<Message extends UIMessage = UIMessage>(history: Conversation): Message[];
 
 /** Returns the AG-UI messages for a chat of `useChat`, so that you can import it. `toUIMessages` is the reverse. */
@@ -93,6 +93,36 @@ export interface RunlogTransport {
  * were sent before it began.
  */
 export declare function chatTransport<Message extends UIMessage = UIMessage>(log: PageClient): ChatTransport<Message> & RunlogTransport;
+
+export interface ChatResponseOptions extends Omit<AskOptions, "threadId" | "parentRunId" | "newBranch"> {
+  /** The id of the answer to a question. Resumes and approvals keep it. The default is a new UUID. */
+  answerId?: string;
+  /** Becomes `run.input.forwardedProps`. */
+  body?: object;
+  /** Cancels the run when it aborts. `request.signal` also aborts at a reload. */
+  stopWith?: AbortSignal;
+  /** Keeps system and developer messages, and allows answers to questions that need `write`. */
+  trusted?: boolean;
+}
+
+/**
+ * Creates the run for a request of `useChat`, and streams its answer. Check the login and the owner of the chat first.
+ * Only the last message counts, and the earlier ones fill an empty thread. `message` follows `messages`. A question cancels
+ * the open answer. A mistake of the page gives the status 400, 403 or 413.
+ */
+export declare function chatResponse(log: PageClient, request: { id: string; messages?: readonly UIMessage[]; message?: UIMessage }, options?: ChatResponseOptions): Promise<Response>;
+
+/** Streams the newest answer from its start, until `endedWithinMs` after its end (default: 60,000). Otherwise the status is 204. */
+export declare function resumeResponse(log: PageClient, id: string, options?: { endedWithinMs?: number }): Promise<Response>;
+
+/** Cancels the open answers of a chat, and resolves when they have ended. Their text stays. */
+export declare function stopChat(log: PageClient, id: string): Promise<void>;
+
+/**
+ * Returns the answer as a run has left it, or `null` if it is empty, replaced or deleted. Each run that continues the answer
+ * has a higher `version`. `startedAt` is in milliseconds. It takes `run.callerRunId`, and throws if that is undefined.
+ */
+export declare function answerOf<Message extends UIMessage = UIMessage>(log: PageClient, runId: string | undefined): Promise<{ threadId: string; message: Message; version: number; startedAt: number } | null>;
 
 /**
  * Returns the UI message stream of the Vercel AI SDK as AG-UI events for `record`. The message ids begin with the id of

@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { AbstractChat, convertToModelMessages, dynamicTool, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, readUIMessageStream, simulateReadableStream, stepCountIs, streamText, tool } from "ai";
+import { convertToModelMessages, dynamicTool, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, readUIMessageStream, simulateReadableStream, stepCountIs, streamText, tool } from "ai";
 import { runlog } from "@runlog/client";
-import { agentEvents, chatTransport, invoke, toUIMessages } from "@runlog/client/ai-sdk";
+import { agentEvents, chatTransport, fromUIMessages, invoke, toUIMessages } from "@runlog/client/ai-sdk";
 import { eventsOf, killHosts, startHost } from "../../js/tests/hosts.js";
 import { refusal, startCluster, until } from "../../js/tests/stage.js";
+import { Chat, gate, heard, lastCall, plain, shown, shows } from "./chats.js";
 import { call, inTurn, scripted, text, unique } from "./scripted-model.js";
 
 /** @typedef {import("@runlog/client").Runlog} Runlog */
@@ -33,24 +34,14 @@ after(async () => {
   await cluster.stop();
 });
 
-/** @extends {AbstractChat<any>} */
-class Chat extends AbstractChat {}
-
 /**
  * tab returns a watched chat. Its `unmount` does what React does.
  * @param {string} id
  * @param {Partial<import("ai").ChatInit<any>> & { client?: Runlog, watched?: boolean }} [options]
  */
-function tab(id, { client = log, watched = true, messages = [], ...init } = {}) {
-  /** @type {import("ai").ChatState<any>} */
-  const state = {
-    status: "ready", error: undefined, messages, snapshot: (thing) => structuredClone(thing),
-    pushMessage: (message) => void (state.messages = [...state.messages, structuredClone(message)]),
-    popMessage: () => void (state.messages = state.messages.slice(0, -1)),
-    replaceMessage: (i, message) => void (state.messages = state.messages.with(i, structuredClone(message))),
-  };
+function tab(id, { client = log, watched = true, ...init } = {}) {
   const transport = /** @type {ReturnType<typeof chatTransport>} */ (init.transport ?? chatTransport(client));
-  const chat = new Chat({ id, state, ...init, transport });
+  const chat = new Chat({ id, ...init, transport });
   /** What `onQueue` has got last. @type {import("@runlog/client/ai-sdk").QueuedMessage[]} */
   const queue = [];
   const unwatch = watched ? transport.watch(chat, { onError: (error) => watchErrors.push(error), onQueue: (queued) => queue.splice(0, Infinity, ...queued) }) : () => {};
@@ -71,22 +62,8 @@ function serve(prefix, settings, host = runlog(cluster.urls), agent = /** @type 
   return host;
 }
 
-function gate() {
-  let open = () => {};
-  const opened = new Promise((resolve) => (open = () => resolve(undefined)));
-  return Object.assign(() => opened, { open });
-}
-
-const plain = (/** @type {unknown} */ value) => JSON.parse(JSON.stringify(value));
 const inputSchema = jsonSchema({ type: "object" });
-/** What a page shows: the first word of each text, and the state of each call. @param {{ messages: any[] }} chat */
-const shown = ({ messages }) => messages.map(({ parts }) => parts.flatMap((/** @type {any} */ { toolCallId, state, text }) => (toolCallId ? state : text?.split(" ")[0] ?? [])).join()).join("|");
-/** @param {Chat} chat @param {string} wanted @param {string} [status] */
-const shows = (chat, wanted, status = "ready") => until(`${wanted} is shown`, () => shown(chat) === wanted && chat.status === status).catch(() => assert.deepEqual([shown(chat), chat.status, chat.error], [wanted, status]));
-const lastCall = (/** @type {Chat} */ chat) => chat.lastMessage.parts.findLast((/** @type {any} */ { toolCallId }) => toolCallId);
 const runsOf = async (/** @type {string} */ id) => /** @type {any[]} */ ((await log.thread(id)).runs).map(({ status }) => status).reverse();
-/** @param {ReturnType<typeof scripted>} model */
-const heard = (model) => model.doStreamCalls.at(-1)?.prompt.map(({ content }) => /** @type {any} */ (content)[0].text?.split(" ")[0]).join();
 
 describe("a chat", () => {
   it("streams the same message that the history has", async () => {
@@ -862,4 +839,79 @@ it("a page whose ticket fixes its runs asks, approves, regenerates and stops on 
   const other = tab("other", { client: runlog(secure.urls, { ...options, access: interrupting }) });
   await other.sendMessage({ text: "Hi" });
   await shows(other, "Hi|hello");
+});
+
+describe("old messages", () => {
+  const question = { id: "q", role: "user", parts: [{ type: "text", text: "Old" }] };
+  const asking = { type: "tool-pay", toolCallId: "c", input: {}, state: "approval-requested", approval: { id: "old" } };
+  const done = { type: "tool-pay", toolCallId: "d", input: {}, state: "output-available", output: 0 };
+  /** @returns {any[]} */
+  const stored = (/** @type {object[]} */ ...parts) => [question, { id: "a", role: "assistant", parts: [{ type: "step-start" }, ...parts] }];
+  const sendAutomaticallyWhen = lastAssistantMessageIsCompleteWithApprovalResponses;
+
+  for (const way of ["watched", "unwatched", "imported"]) {
+    for (const [place, before] of Object.entries({ "a text": [{ type: "text", text: "plan" }], "a call": [done], "a step": [done, { type: "step-start" }] })) {
+      it(`an approval after ${place} is asked again, and its tool runs once: ${way}`, async () => {
+        const id = crypto.randomUUID(), messages = stored(...before, asking), kept = place === "a text" ? "" : "output-available,";
+        let paid = 0;
+        if (way === "imported") await (await log.record(async () => {}, { threadId: id, input: { messages: fromUIMessages(messages) } })).done;
+        serve(id, { model: inTurn([call("pay")], text("paid")), tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => ++paid }) } });
+        const chat = tab(id, { messages, watched: way === "watched", sendAutomaticallyWhen });
+        await chat.addToolApprovalResponse({ id: "old", approved: true });
+        await shows(chat, `Old|${kept}approval-requested`);
+        assert.equal(paid, 0);
+        await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
+        await shows(chat, `Old|${kept}output-available,paid`);
+
+        const late = tab(id, { messages, watched: false });
+        await late.addToolApprovalResponse({ id: "old", approved: true });
+        await late.sendMessage();
+        const logged = toUIMessages(await log.history(id));
+        assert.deepEqual([paid, shown({ messages: logged }), logged[1].id], [1, shown(chat), "a"]);
+      });
+    }
+  }
+
+  for (const way of ["unwatched", "loading", "loaded", "begun again", "approval"]) {
+    it(`do not come back after a deletion: ${way}`, async () => {
+      const id = crypto.randomUUID(), messages = stored(asking);
+      serve(id, { model: scripted(() => text("answer")) });
+      await tab(id, { messages, watched: false }).sendMessage({ text: "Hi" });
+      await log.deleteThread(id);
+      if (way === "begun again") await tab(id, { watched: false }).sendMessage({ text: "Other" });
+      const chat = tab(id, { messages, watched: way.startsWith("load") });
+      if (way === "loaded") await shows(chat, "");
+      if (way === "approval") {
+        await chat.addToolApprovalResponse({ id: "old", approved: true });
+        await chat.sendMessage();
+      }
+      for (const text of ["One", "Two"]) await chat.sendMessage({ text });
+      assert.equal(shown({ messages: toUIMessages(await log.history(id)) }), `${way === "begun again" ? "Other|answer|" : ""}One|answer|Two|answer`);
+    });
+  }
+});
+
+it("a hidden tab keeps no connection, and still gets its answers", async () => {
+  const document = Object.assign(new EventTarget(), { visibilityState: "visible" });
+  const become = (/** @type {string} */ visibilityState) => Object.assign(document, { visibilityState }).dispatchEvent(new Event("visibilitychange"));
+  Object.assign(globalThis, { document });
+  cleanups.push(() => Reflect.deleteProperty(globalThis, "document"));
+  /** @type {Array<AbortSignal | null | undefined>} */
+  const streams = [];
+  const client = runlog(cluster.urls, { fetch: (url, init) => (/\/events\?(?!.*live=false)/.test(String(url)) && streams.push(init?.signal), fetch(url, init)) });
+  const keeps = (/** @type {number} */ count) => until(`${count} connections`, () => streams.filter((signal) => !signal?.aborted).length === count);
+  const half = gate();
+  serve("hidden", { model: inTurn(text("one", half), text("two")) });
+  const chat = tab("hidden", { client });
+  void chat.sendMessage({ text: "Hi" });
+  await shows(chat, "Hi|one", "streaming");
+  await keeps(2);
+  become("hidden");
+  await keeps(0);
+  half.open();
+  await log.ask({ messages: [{ id: "more", role: "user", content: "More" }] }, { threadId: "hidden", onBusy: "enqueue" });
+  await shows(chat, "Hi|one|More|two");
+  await keeps(0);
+  become("visible");
+  await keeps(1);
 });

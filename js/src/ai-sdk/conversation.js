@@ -5,10 +5,12 @@ import { readBranch, readThread } from "../cluster/history.js";
 import { hasCode } from "../error.js";
 import { pause, unlessAborted } from "../platform/pause.js";
 import { Chunks, earlierChunks } from "./chunks.js";
+import { wasDeleted } from "./deleted.js";
 import { Given, addChunk } from "./edits.js";
 import { cancel, replyOf, send } from "./request.js";
 import { Overlap, Takes, questionsIn, replyAfter } from "./takes.js";
 import { toUIMessages } from "./ui-messages.js";
+/** @import { Thread } from "../types.js" */
 /** @import { Reply } from "./request.js" */
 
 /**
@@ -30,6 +32,7 @@ const unfinished = { type: "finish", finishReason: "interrupted" };
 export class Conversation {
   #log;
   #resumes = 0;
+  #hasSent = false;
   /** Runs are created in the order of their messages. @type {Promise<unknown>} */
   #sending = Promise.resolve();
   /** The open requests, oldest first. @type {Request[]} */
@@ -76,7 +79,8 @@ export class Conversation {
     const questions = messages.filter((/** @type {any} */ { id, role }) => role === "user" && edits.added.has(id));
     for (const question of questions) this.unsent.add(question);
     const begun = Promise.all([this.#sending, this.stopped]).then(() => send(this.#log, { ...request, messages, edit })).then((reply) => {
-      if (!reply.runId) undo();
+      if (reply.runId) this.#hasSent = true;
+      else undo();
       return reply;
     }, (error) => {
       for (const { id } of blamed(questions, error)) this.#rejected.add(id);
@@ -101,15 +105,25 @@ export class Conversation {
   #editOf(edits) {
     const isWatched = this.watchers.size > 0;
     const isLoading = [...this.watchers].some(({ hasLoaded }) => !hasLoaded);
-    return (/** @type {any[]} */ logged) => {
+    return async (/** @type {any[]} */ logged, /** @type {Thread} */ thread) => {
       if (!isWatched) edits.compare(logged);
       if (isLoading && logged.length > 0) edits.dropInitial();
+      const mayBeOld = isWatched ? isLoading : !this.#hasSent || logged.length === 0; // the page has loaded them by itself
+      if (mayBeOld && edits.addsHistoryTo(logged) && (await wasDeleted(this.#log._nodes, thread))) edits.added.clear();
       return edits.apply(logged);
     };
   }
 
-  /** @param {AbortSignal | undefined} signal */
-  resume(signal) {
+  /** relay streams the answer to a request that a route has sent. @param {Reply} reply */
+  relay(reply) {
+    return this.#request(Promise.resolve(reply), undefined, { given: this.#unwatched });
+  }
+
+  /**
+   * @param {AbortSignal | undefined} signal
+   * @param {number} [endedWithinMs] for so long after its end, an answer is still streamed
+   */
+  resume(signal, endedWithinMs = 0) {
     signal?.throwIfAborted();
     const { reply: joining, given = this.#given[0] } = this.joining ?? {};
     if (joining instanceof Error) throw joining;
@@ -118,7 +132,7 @@ export class Conversation {
       if (joining) return joining;
       const thread = await readThread(this.#log._nodes, this.threadId);
       const [run] = thread.runs;
-      if (!run || run.ended) return undefined;
+      if (!run || (run.ended && Math.max(0, Date.now() - Number(run.endedAt)) >= endedWithinMs)) return undefined;
       const take = (await this.takes.inNewest(thread)).at(-1);
       if (take) return replyAfter(run.runId, take);
       return replyOf(run.runId, toUIMessages(await readBranch(this.#log._nodes, thread, { at: Math.min(run.tail, 1) })));
@@ -149,7 +163,7 @@ export class Conversation {
       if (reply) {
         request.streams = true;
         this.version++;
-        const first = replays ? [...earlierChunks(reply.parts)] : earlier.length > 0 && reply.parts.length === 0 ? showsWork : [];
+        const first = replays ? [...earlierChunks(reply.parts)] : earlier.length > 0 && reply.parts.length === 0 ? showsWork : reply.first ?? [];
         return streamOf(this.#chunks(request, reply, first, given), over);
       }
     } catch (error) {

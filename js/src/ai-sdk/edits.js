@@ -94,6 +94,12 @@ export class Edits {
     return this.removed.size + this.changed.size + this.added.size;
   }
 
+  /** addsHistoryTo reports whether the page has new messages beside its question. @param {Message[]} logged */
+  addsHistoryTo(logged) {
+    const known = new Set(logged.map(({ id }) => id));
+    return this.shown.some(({ id, role }, i) => this.added.has(id) && !known.has(id) && (role !== "user" || i < this.shown.length - 1));
+  }
+
   /** dropInitial is for a thread that has begun. Its history replaces the initial messages of a page, but not new questions. */
   dropInitial() {
     for (const { id } of this.shown.slice(0, this.shown.findLastIndex(({ role }) => role !== "user") + 1)) this.added.delete(id);

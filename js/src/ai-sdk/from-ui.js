@@ -1,6 +1,7 @@
 // UI messages of the AI SDK as AG-UI messages, for the input of a run.
 import { resultEvent } from "../events.js";
 import { marked, outputMetadata } from "./marks.js";
+import { chosenIds } from "./ui-messages.js";
 
 /**
  * fromUIMessage returns the messages from which `toUIMessages` builds this one again.
@@ -18,7 +19,8 @@ export const fromUIMessages = (messages) => messages.flatMap((message, index) =>
 });
 
 /** @param {any} message of a user, or a system message */
-export function fromQuestion({ id, role, parts, metadata }) {
+export function fromQuestion(message) {
+  const { id, role, parts, metadata } = message, answerId = chosenIds.get(message);
   const content = parts.flatMap((/** @type {any} */ part) => {
     const { providerMetadata, providerReference, filename } = part;
     const mark = (providerMetadata ?? providerReference) && marked({ providerMetadata, providerReference });
@@ -28,11 +30,11 @@ export function fromQuestion({ id, role, parts, metadata }) {
     const source = { type: prefix ? "data" : "url", value: part.url.slice(prefix.length), mimeType: part.mediaType };
     return [{ type: /^(image|audio|video)\//.exec(part.mediaType)?.[1] ?? "document", source, metadata: filename ? { filename, ...mark } : mark }];
   });
-  const isText = role === "system" || (content.length === 1 && content[0].type === "text");
+  const isText = role !== "user" || (content.length === 1 && content[0].type === "text");
   const providerMetadata = isText ? parts.find((/** @type {any} */ part) => part.type === "text" && part.providerMetadata)?.providerMetadata : undefined;
   return {
     id, role, content: isText ? content.map((/** @type {any} */ { text }) => text).join("") : content,
-    metadata: (metadata ?? providerMetadata) === undefined ? undefined : marked({ metadata, providerMetadata }),
+    metadata: (answerId ?? metadata ?? providerMetadata) === undefined ? undefined : marked({ metadata, providerMetadata, answerId }),
   };
 }
 

@@ -19,6 +19,7 @@ import { parsed } from "../json.js";
  * @property {unknown} [inputSchemaInput] of an interrupt: what the model has sent, if the call has the changed input
  * @property {string} [id] of a data part
  * @property {string} [answer] the id of the UI message, if a page has sent this part of an answer
+ * @property {string} [answerId] of a question: the id that an app has chosen for its answer
  * @property {unknown} [metadata] of the UI message
  */
 

@@ -7,19 +7,23 @@ import { tail } from "../cluster/tail.js";
 import { fallback, hasCode } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { fromQuestion, resultOf } from "./from-ui.js";
+import { markOf } from "./marks.js";
+import { withoutOldApprovals } from "./old-approvals.js";
 import { Rewrite } from "./rewrite.js";
-import { answerId, sameCall } from "./ui-messages.js";
-/** @import { AskOptions, Branch, Client, Init, Nodes, RunInfo } from "../types.js" */
+import { answerId, chosenIds, sameCall } from "./ui-messages.js";
+/** @import { AskOptions, Branch, Client, Init, Nodes, RunInfo, Thread } from "../types.js" */
 
 /**
  * @typedef {Object} ChatRequest
  * @property {string} chatId
  * @property {any[]} messages
  * @property {object} [body]
- * @property {(logged: any[]) => any[]} edit makes the page's edits in a conversation
+ * @property {AskOptions} [asking] the options of a route
+ * @property {(logged: any[], thread: Thread) => Promise<any[]>} edit makes the page's edits in a conversation
  * @typedef {Object} Reply the answer that a request of a chat streams
  * @property {string} messageId
  * @property {any[]} parts what earlier runs have added to it
+ * @property {any[]} [first] the chunks that give the page these parts, if it has others
  * @property {string} [runId] in the cluster. It is absent if another tab has sent the same before
  * @property {number} [from] the offset at which the run has taken the question, if it has not begun with it
  * @property {boolean} [isSilent] whether the question has no answer of its own, because the run has taken it together with the next one
@@ -37,7 +41,7 @@ export async function send(log, request) {
   if (last.role === "assistant") return sendDecisions(log, request);
   for (let retries = 3; ; retries--) {
     try {
-      return { runId: await sendQuestion(log, request), messageId: answerId(last.id), parts: [] };
+      return { runId: await sendQuestion(log, request), messageId: answerId(last), parts: [] };
     } catch (error) {
       if (retries === 0 || !hasCode(error, "interrupt_not_pending")) throw error; // another tab was faster
     }
@@ -60,8 +64,8 @@ export async function cancel(log, runId) {
  * @param {object} input
  * @param {AskOptions} options
  */
-async function ask(log, { chatId, body }, input, options) {
-  const create = (/** @type {typeof options} */ more) => log.ask({ ...input, forwardedProps: body }, { threadId: chatId, onBusy: "reject", ...options, ...more });
+async function ask(log, { chatId, body, asking }, input, options) {
+  const create = (/** @type {typeof options} */ more) => log.ask({ ...input, forwardedProps: body }, { ...asking, threadId: chatId, onBusy: "reject", ...options, ...more });
   const { runId } = await create({}).catch((error) => {
     if (hasCode(error, "forbidden") && error.problem?.member === "onBusy") return create({ onBusy: undefined }); // the ticket has its own value
     throw error;
@@ -77,14 +81,14 @@ async function ask(log, { chatId, body }, input, options) {
  * @returns {Promise<string>}
  */
 async function sendQuestion(log, request) {
-  const { chatId, messages } = request;
+  const { chatId, messages, asking } = request;
   const last = messages.at(-1);
   const [thread, canQueue] = await Promise.all([readThread(log._nodes, log._tenant.inCluster(chatId)), log._level.has(claimsLevel)]);
   const { queued = [] } = thread;
   const waiting = queued.find((run) => run.messages.some(({ id }) => id === last.id));
   if (waiting) {
     const logged = waiting.messages.find(({ id }) => id === last.id);
-    if (JSON.stringify(logged?.content) === JSON.stringify(fromQuestion(last).content)) return waiting.runId;
+    if (markOf(logged).answerId === chosenIds.get(last) && JSON.stringify(logged?.content) === JSON.stringify(fromQuestion(last).content)) return waiting.runId;
     await cancel(log, waiting.runId); // the user has edited the question before its turn
     return sendQuestion(log, request);
   }
@@ -92,11 +96,11 @@ async function sendQuestion(log, request) {
   const rewrite = new Rewrite(log._nodes, thread, branch);
   const waits = new Set(queued.flatMap((run) => run.messages.map(({ id }) => id)));
   for (const { id } of branch.messages) waits.delete(id); // the run has taken it since the thread was read
-  const edited = request.edit(rewrite.logged).filter(({ id }) => !waits.has(id));
+  const edited = (await request.edit(rewrite.logged, thread)).filter(({ id }) => !waits.has(id));
   const at = edited.findIndex(({ id }) => id === last.id);
   const { messages: added, place } = await rewrite.to([...(at < 0 ? edited : edited.slice(0, at)), last]);
   const appended = canQueue ? { onBusy: /** @type {const} */ ("enqueue") } : { parentRunId: branch.runIds.at(-1) };
-  return ask(log, request, { messages: added, resume: resumeOf(branch, []) }, place ?? appended);
+  return ask(log, request, { messages: added, resume: resumeOf(branch, []) }, { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) });
 }
 
 /**
@@ -113,7 +117,12 @@ async function sendDecisions(log, request) {
   if (run && !run.ended) return reply;
   const branch = await readBranch(log._nodes, thread);
   const rewrite = new Rewrite(log._nodes, thread, branch);
-  const edited = request.edit(rewrite.logged);
+  const edited = await request.edit(rewrite.logged, thread);
+  const again = withoutOldApprovals(edited, answer, thread);
+  if (again) {
+    const { messages, place } = await rewrite.to(again.messages), { parts, first } = again;
+    return ask(log, request, { messages, resume: resumeOf(branch, []) }, place ?? {}).then((runId) => ({ ...reply, runId, parts, first }), fallback(reply, "thread_busy"));
+  }
   const continues = rewrite.logged.at(-1)?.id === answer.id;
   const input = continues ? await continuation(log, run, branch, rewrite.logged.at(-1), answer) : undefined;
   const isEdited = edited.length !== rewrite.logged.length || edited.some((message, i) => message !== rewrite.logged[i]);
@@ -196,5 +205,5 @@ function endsWithResults({ parts }) {
  */
 export function replyOf(runId, messages) {
   const last = messages.at(-1);
-  return last?.role === "assistant" ? { runId, messageId: last.id, parts: last.parts } : { runId, messageId: answerId(last?.id), parts: [] };
+  return last?.role === "assistant" ? { runId, messageId: last.id, parts: last.parts } : { runId, messageId: answerId(last), parts: [] };
 }

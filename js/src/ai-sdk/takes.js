@@ -108,7 +108,7 @@ export class Overlap {
  */
 export function splitAt({ messageId }, branch, first) {
   const messages = toUIMessages(branch);
-  const at = messages.findIndex(({ id }, i) => id === messageId || answerId(messages[i - 1]?.id) === messageId);
+  const at = messages.findIndex(({ id }, i) => id === messageId || answerId(messages[i - 1]) === messageId);
   const start = first ? messages.findIndex(({ id }) => id === first.messages[0].id) - 1 : Infinity;
   const answered = new Set(branch.messages.map(({ toolCallId }) => toolCallId));
   const reopened = (/** @type {any} */ part) => (part.state === "output-error" && !answered.has(part.toolCallId) ? defined({ ...part, state: "input-available", errorText: undefined }) : part);

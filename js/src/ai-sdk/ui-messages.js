@@ -9,8 +9,22 @@ import { findCall, markOf, resultState } from "./marks.js";
 /** The model call of each `step-start`, and the place of each other part in the answer of that call. @type {WeakMap<object, Mark>} */
 export const places = new WeakMap();
 
-/** @param {string | undefined} questionId */
-export const answerId = (questionId = "first") => `${questionId}-answer`;
+/** The id that was chosen for the answer to a UI message. Pages get these messages, so it is no member. @type {WeakMap<object, string>} */
+export const chosenIds = new WeakMap();
+
+/** @param {any} [question] a UI message */
+export const answerId = (question) => chosenIds.get(question) ?? `${question?.id ?? "first"}-answer`;
+
+/**
+ * answeredAs returns a question whose answer has this id.
+ * @param {any} question
+ * @param {string | undefined} id
+ */
+export function answeredAs(question, id) {
+  const copy = { ...question };
+  if (id !== undefined) chosenIds.set(copy, id);
+  return copy;
+}
 
 /**
  * beginsStep reports whether a part belongs to a new model call. Without marks, that is anything but a call after a call.
@@ -41,19 +55,20 @@ export function sourcedMessages(history) {
   const callers = new Map();
   for (const message of messages) {
     const { id, role, content } = message;
-    const { answer, metadata, providerMetadata } = markOf(message);
+    const { answer, answerId: chosen, metadata, providerMetadata } = markOf(message);
     if (role === "user" || role === "system" || role === "developer") {
-      converted.push({ id, role: role === "user" ? role : "system", metadata, parts: questionParts(content, providerMetadata), sources: [] });
+      converted.push({ id, role: role === "user" ? role : "system", metadata, parts: questionParts(content, providerMetadata), chosen, sources: [] });
     }
     for (const { from, part } of answerParts(message, calls)) {
       const last = converted.at(-1);
-      if (last?.role !== "assistant" || (answer ?? last.id) !== last.id) converted.push({ id: answer ?? answerId(last?.id), role: "assistant", metadata, steps: [], sources: [] });
+      if (last?.role !== "assistant" || (answer ?? last.id) !== last.id) converted.push({ id: answer ?? last?.chosen ?? answerId(last), role: "assistant", metadata, steps: [], sources: [] });
       add(converted.at(-1).steps, markOf(from), part);
       if (part.toolCallId !== undefined) callers.set(part.toolCallId, converted.at(-1));
     }
     (callers.get(message.toolCallId) ?? converted.at(-1))?.sources.push(message);
   }
-  return new Map(converted.map(({ steps, sources, ...message }, i) => [defined(steps ? { ...message, parts: joined(steps, i === converted.length - 1) } : message), sources]));
+  return new Map(converted.map(({ steps, chosen, sources, ...message }, i) =>
+    [steps ? defined({ ...message, parts: joined(steps, i === converted.length - 1) }) : answeredAs(defined(message), chosen), sources]));
 }
 
 /**

@@ -3,6 +3,8 @@ import { copiesOf } from "../cluster/copies.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { follow } from "../cluster/tail.js";
+import { isHidden, onVisibilityChange } from "../platform/visibility.js";
+import { wasDeleted } from "./deleted.js";
 import { Given } from "./edits.js";
 import { eventAt, replyOf } from "./request.js";
 import { replyAfter, splitAt } from "./takes.js";
@@ -33,6 +35,10 @@ export class Watcher {
   hasLoaded = false;
   /** The ids of the questions in the queue. @type {string[]} */
   #queued = [];
+  /** Whether the first load has found an empty thread that was deleted. */
+  #isDeleted = false;
+  /** A hidden tab does not learn of changes of the queue. */
+  #unlisten = onVisibilityChange(() => isHidden() || this.refresh());
 
   /**
    * @param {Client} log
@@ -55,6 +61,7 @@ export class Watcher {
 
   stop() {
     this.#conversation.watchers.delete(this);
+    this.#unlisten();
     this.#stop.abort();
   }
 
@@ -98,6 +105,7 @@ export class Watcher {
       const thread = await readThread(this.#nodes, conversation.threadId, this.#init);
       const [run] = thread.runs;
       if (isFirst && run?.ended) this.streamed.add(run.runId);
+      if (isFirst && !run) this.#isDeleted = await wasDeleted(this.#nodes, thread, this.#stop.signal);
       const [request] = conversation.requests;
       const update = await (request ? this.#around(request, thread) : this.#whole(thread));
       const failure = isFirst && !request ? await this.#failureOf(run) : undefined;
@@ -212,6 +220,7 @@ export class Watcher {
       const [edits, logged] = [this.given.editsIn(shown), change(shown)];
       for (const id of this.#queued) edits.removed.delete(id); // only a cancel takes it out of the queue
       if (!this.hasLoaded && logged.length > 0) edits.dropInitial();
+      if (!this.hasLoaded && this.#isDeleted) edits.added.clear();
       this.hasLoaded = true;
       return this.given.show(logged, edits);
     };

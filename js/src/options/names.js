@@ -5,6 +5,7 @@ import { nearMiss, stem } from "./near-miss.js";
 
 const filter = /** @type {const} */ (["prefix", "agent", "metadata", "since", "until", "signal"]);
 const client = /** @type {const} */ (["holder", "leaseMs", "takeoverMs", "keepWaiting", "maxTakeovers", "fetch", "headers", "access", "tenant", "onRetry", "globalHooks"]);
+const ask = /** @type {const} */ (["key", "runId", "threadId", "onBusy", "agent", "startAt", "limit", "timeoutMs", "retainMs", "parentRunId", "newBranch", "metadata", "takeoverMs", "keepWaiting", "priority", "signal"]);
 const step = /** @type {const} */ (["repeat", "retry", "timeoutMs"]);
 const modelCall = /** @type {const} */ (["fetch", "retry", "timeoutMs", "silent", "storeInstructions"]);
 const invoke = /** @type {const} */ (["noRepeat", "toolTimeoutMs", "allowUntrustedInstructions", "approvalsNeed", "storeInstructions"]);
@@ -13,7 +14,7 @@ const invoke = /** @type {const} */ (["noRepeat", "toolTimeoutMs", "allowUntrust
 export const optionNames = /** @type {const} */ ({
   runlog: client,
   record: ["runId", "threadId", "input", "onTakeover", "result", "waitMs", "onBusy", "parentRunId", "metadata", "leaseMs", "takeoverMs", "signal"],
-  ask: ["key", "runId", "threadId", "onBusy", "agent", "startAt", "limit", "timeoutMs", "retainMs", "parentRunId", "newBranch", "metadata", "takeoverMs", "keepWaiting", "priority", "signal"],
+  ask,
   retry: ["force", "signal"],
   serve: ["prefix", "agent", "concurrency", "idleMs", "onTakeover", "result", "onEnd", "signal"],
   handler: ["workMs", "withinMs", "prefix", "agent", "concurrency", "idleMs", "onTakeover", "result", "onEnd"],
@@ -57,6 +58,8 @@ export const optionNames = /** @type {const} */ ({
 
   "invoke of the AI SDK": [...invoke, "steer"],
   toModelMessages: ["tools", "allowUntrustedInstructions"],
+  chatResponse: ["answerId", "body", "stopWith", "trusted", ...ask],
+  resumeResponse: ["endedWithinMs"],
   watch: ["onError", "onQueue"],
   "invoke of TanStack AI": invoke,
   toChatMessages: ["allowUntrustedInstructions"],
@@ -122,6 +125,7 @@ const ownMistakes = {
   step: stepMistakes,
   tool: stepMistakes,
   record: { runId: "key idempotencyKey", "ask and serve": "agent startAt delay delayMs" },
+  chatResponse: { stopWith: "abortSignal" },
   handler: { workMs: "timeout timeoutMs maxDuration deadline until untilMs durationMs forMs" },
   result: { "signal: AbortSignal.timeout(ms)": "timeout timeoutMs waitMs" },
   "invoke of the AI SDK": invokeMistakes,

@@ -1,0 +1,22 @@
+import { copiesOf } from "../cluster/copies.js";
+import { follow } from "../cluster/tail.js";
+import { fallback } from "../error.js";
+/** @import { Nodes, Thread } from "../types.js" */
+
+/** A cursor begins with the number of its run, and deleted runs keep their numbers. @param {string} cursor */
+const ordinalOf = (cursor) => parseInt(cursor.slice(1));
+
+/**
+ * wasDeleted reports whether somebody has deleted a thread, which may have begun again. A purge does not count, because an
+ * app can keep its chats for longer than the cluster.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {AbortSignal} [signal]
+ */
+export async function wasDeleted(nodes, { threadId, cursor, runs }, signal) {
+  if (ordinalOf(cursor) === 0) return false;
+  const ordinal = runs.length > 0 ? 0 : ordinalOf(cursor) - 1;
+  const events = follow(nodes, threadId, { after: `c${ordinal}.1`, live: false, signal, query: copiesOf(nodes).query });
+  const isPassedOver = events.next().then(({ value }) => (value ? ordinalOf(value.cursor) > ordinal : runs.length === 0));
+  return isPassedOver.catch(fallback(false, "thread_purged")).finally(() => events.return());
+}

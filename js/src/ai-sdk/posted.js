@@ -1,0 +1,54 @@
+// What a page has posted to a route. The cluster trusts the route's key, so the rules for tickets are applied here.
+import { isRestricted } from "../conversation/questions.js";
+import { wasDeleted } from "./deleted.js";
+import { answeredAs } from "./ui-messages.js";
+
+/** Refusal is a mistake of the page, which gets its text. */
+export class Refusal extends Error {
+  /**
+   * @param {number} status
+   * @param {string} message
+   */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+const isName = (/** @type {unknown} */ value) => typeof value === "string" && value !== "";
+const isPart = (/** @type {any} */ part) => isName(part?.type) && (part.type !== "text" || typeof part.text === "string") && (part.type !== "file" || isName(part.url)) &&
+  (part.toolCallId === undefined || (isName(part.toolCallId) && isName(part.state)));
+const isMessage = (/** @type {any} */ message) => isName(message?.id) && Array.isArray(message.parts) && message.parts.every(isPart);
+const isInstruction = (/** @type {any} */ message) => ["system", "developer"].includes(message?.role);
+const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(message?.role);
+
+/**
+ * requestOf returns a request in which only the last message counts. The earlier ones fill an empty thread.
+ * @param {import("../types.js").Nodes} nodes
+ * @param {any} posted
+ * @param {string} answerId
+ * @param {boolean | undefined} trusted
+ * @returns {import("./request.js").ChatRequest}
+ */
+export function requestOf(nodes, posted, answerId, trusted) {
+  const given = [posted?.messages ?? [], posted?.message ?? []].flat().filter((message) => trusted || !isInstruction(message));
+  if (!isName(posted?.id) || !isTurn(given.at(-1)) || !isMessage(given.at(-1))) {
+    throw new Refusal(400, "The request needs an id, and UI messages that end with one of the user or the assistant.");
+  }
+  const last = answeredAs(given.at(-1), answerId);
+  const earlier = given.slice(0, given.findIndex((message) => message?.id === last.id)); // the app's table can have the last one, too
+  const decides = (/** @type {string} */ id) => last.parts.some((/** @type {any} */ { approval }) => approval?.id === id && approval.approved !== undefined);
+  return {
+    chatId: posted.id,
+    messages: [last],
+    async edit(logged, thread) {
+      if ([...logged, ...given].some((message) => message?.id === last.id && message.role !== last.role)) throw new Refusal(400, "A message with another role has this id.");
+      if (!trusted && thread.interrupts.some(({ interruptId, interrupt, status }) => status === "pending" && isRestricted(interrupt) && decides(interruptId))) {
+        throw new Refusal(403, "An answer to this question needs the permission write.");
+      }
+      if (logged.length > 0 || earlier.length === 0 || (await wasDeleted(nodes, thread))) return logged;
+      if (!earlier.every((message) => isMessage(message) && (isTurn(message) || isInstruction(message)))) throw new Refusal(400, "An earlier message is no UI message.");
+      return [...earlier, last];
+    },
+  };
+}
