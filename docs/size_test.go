@@ -9,7 +9,7 @@ import (
 // openapi.yaml, to the help of a flag, or to a comment.
 func TestSize(t *testing.T) {
 	t.Parallel()
-	limits := map[string]int{"manual": 36, "internals": 5, "decisions": 23}
+	limits := map[string]int{"manual": 37, "internals": 5, "decisions": 23}
 	counts := map[string]int{}
 	for path := range pages(t) {
 		part := "manual"

@@ -1,0 +1,61 @@
+// The guide's FastAPI chat, with uvicorn.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { kill, until } from "../../js/tests/stage.js";
+import { commandWith, followGuide } from "./guide.js";
+import { startStage } from "./stage.js";
+
+const python = join(import.meta.dirname, "../../python");
+const PATH = execFileSync(join(python, "check"), ["models", "printenv", "PATH"], { encoding: "utf8" }).trim();
+const stage = await startStage({ PATH, PYTHONPATH: join(python, "src") });
+const serve = () => stage.serve(commandWith("uvicorn main:app"));
+/** @type {Awaited<ReturnType<typeof serve>>} */
+let server;
+
+before(async () => {
+  followGuide("FastAPI", "fastapi", stage.dir);
+  stage.db.exec("CREATE TABLE messages (chat TEXT, id TEXT, text TEXT, PRIMARY KEY (chat, id))");
+  server = await serve();
+});
+after(() => stage.stop());
+
+const headers = { cookie: "user=ana", "content-type": "application/json" };
+const rowsOf = (/** @type {string} */ chat) => stage.db.prepare("SELECT text FROM messages WHERE chat = ? ORDER BY rowid").all(chat).map(({ text }) => text);
+
+/** begin returns the model's response when the page has its first word. @param {string} chat @param {string} text */
+async function begin(chat, text) {
+  const { body } = await fetch(`${stage.url}/chats/${chat}`, { method: "POST", headers, body: JSON.stringify({ id: "m1", text }) });
+  let received = "";
+  body?.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write: (more) => void (received += more) })).catch(() => {}); // each test ends the server
+  const model = await stage.call(`/model/${text}`);
+  model.write("Take");
+  await until("the first word", () => received.includes("Take"));
+  return model;
+}
+
+/** resume returns the answer as a page builds it. @param {string} chat */
+async function resume(chat) {
+  const lines = (await (await fetch(`${stage.url}/chats/${chat}/stream`, { headers })).text()).split("data: ").slice(1);
+  return lines.map((line) => JSON.parse(line)).reduce((text, { clear, delta }) => (clear ? "" : text + delta), "");
+}
+
+test("after a kill, a new answer replaces the half one", async () => {
+  assert.equal(await resume("ana-1"), "");
+  await begin("ana-1", "Porto");
+  await kill(server);
+  server = await serve();
+  (await stage.call("/model/Porto", 2)).end("Book the Old Mill.");
+  assert.deepEqual([await resume("ana-1"), rowsOf("ana-1")], ["Book the Old Mill.", ["Porto", "Book the Old Mill."]]);
+  assert.equal((await fetch(`${stage.url}/chats/ana-1/stream`)).status, 403);
+});
+
+test("a deploy lets the model finish", async () => {
+  const model = await begin("ana-2", "Faro"), gone = kill(server, "SIGTERM");
+  await until("the drain", () => server.output.includes("Waiting for application shutdown"));
+  model.end(" the Sea View.");
+  await gone;
+  server = await serve();
+  assert.deepEqual([await resume("ana-2"), rowsOf("ana-2")], ["Take the Sea View.", ["Faro", "Take the Sea View."]]);
+});

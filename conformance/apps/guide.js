@@ -1,0 +1,32 @@
+// The code and the commands of docs/howto/your-app.md.
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+
+const guide = readFileSync(join(import.meta.dirname, "../../docs/howto/your-app.md"), "utf8");
+
+/**
+ * followGuide copies a plain app, and makes the changes of a section. The first line of each block names its file.
+ * @param {string} heading
+ * @param {string} app a folder beside this file
+ * @param {string} dir
+ */
+export function followGuide(heading, app, dir) {
+  cpSync(join(import.meta.dirname, app), dir, { recursive: true });
+  const section = guide.split("\n## ").find((text) => text.startsWith(heading)) ?? "";
+  for (const [, language, name, code] of section.matchAll(/^```(\w+)\n\S+ (\S+)\n(.*?)^```/gms)) {
+    const file = join(dir, name);
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, language === "diff" ? patched(readFileSync(file, "utf8"), code) : code);
+  }
+}
+
+/** @param {string} text @param {string} diff */
+function patched(text, diff) {
+  const [before, after] = ["+", "-"].map((sign) => diff.split("\n").filter((line) => line[0] !== sign).map((line) => line.slice(1)).join("\n"));
+  assert.ok(text.includes(before), `the plain app lacks:\n${before}`);
+  return text.replace(before, () => after);
+}
+
+/** commandWith returns the words of the first line that has this text, without npx. @param {string} text */
+export const commandWith = (text) => (guide.split("\n").find((line) => line.includes(text)) ?? assert.fail(text)).replace("npx ", "").split(" ");

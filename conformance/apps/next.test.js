@@ -1,0 +1,106 @@
+// The guide's Next.js chat, with a production build and a real browser.
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+import { chromium } from "playwright-core";
+import { kill, until } from "../../js/tests/stage.js";
+import { launchOptions, small } from "../browser/chromium.mjs";
+import { commandWith, followGuide } from "./guide.js";
+import { startStage } from "./stage.js";
+/** @import { Page } from "playwright-core" */
+
+const stage = await startStage({ NEXT_TELEMETRY_DISABLED: "1", PATH: `node_modules/.bin:${process.env.PATH}` });
+const browser = await chromium.launch(launchOptions);
+const serve = () => stage.serve([...commandWith("next start"), "--hostname", "127.0.0.1"]);
+/** @type {import("node:child_process").ChildProcess} */
+let server;
+
+before(async () => {
+  followGuide("Next.js", "next", stage.dir);
+  stage.db.exec(`${readFileSync(join(stage.dir, "schema.sql"))} ALTER TABLE messages ADD version INTEGER DEFAULT 0`);
+  await stage.run(["cp", "-RP", join(import.meta.dirname, "node_modules"), "."]); // Turbopack follows no link out of a project
+  writeFileSync(join(stage.dir, "client.tgz"), await (await fetch(`${stage.node}/js/client.tgz`)).bytes());
+  mkdirSync(join(stage.dir, "node_modules/@runlog/client"), { recursive: true });
+  await stage.run(["tar", "xzf", "client.tgz", "--strip-components=1", "-C", "node_modules/@runlog/client"]);
+  await stage.run(commandWith("next build"));
+  server = await serve();
+});
+after(async () => {
+  await browser.close();
+  await stage.stop();
+});
+
+/** ask logs a new user in, and sends a question. @param {string} city */
+async function ask(city) {
+  const tab = await browser.newPage(small);
+  tab.setDefaultTimeout(180_000);
+  await Promise.all([tab.waitForResponse(/stream$/), tab.goto(`${stage.url}/login`)]);
+  await tab.getByRole("textbox").fill(city);
+  await tab.keyboard.press("Enter");
+  await tab.getByText(`Searching ${city}`).waitFor();
+  return tab;
+}
+
+/** @param {() => unknown} read @param {unknown} wanted */
+const becomes = (read, wanted) => until("a value", async () => isDeepStrictEqual(await read(), wanted)).catch(async () => assert.deepEqual(await read(), wanted));
+const idOf = (/** @type {Page} */ tab) => new URL(tab.url()).pathname.slice(1);
+
+/** @param {Page} tab @param {string} status @param {string[]} texts */
+const shows = (tab, status, ...texts) =>
+  becomes(async () => [await tab.locator("main").getAttribute("data-status"), ...await tab.locator("main p").allTextContents()], [status, ...texts]);
+
+/** endsWith waits until the page and the table have these messages. @param {Page} tab @param {string[]} texts */
+async function endsWith(tab, ...texts) {
+  await shows(tab, "ready", ...texts);
+  const rows = stage.db.prepare("SELECT json ->> '$.parts[#-1].text' AS text FROM messages WHERE chat = ? ORDER BY created_at");
+  await becomes(() => rows.all(idOf(tab)).map(({ text }) => text), texts);
+}
+
+test("an answer survives a reload and a kill, and its tool runs once", async () => {
+  const tab = await ask("Porto");
+  (await stage.call("/hotels/Porto")).end("Old Mill");
+  const first = await stage.call("/model/Porto");
+  first.write("Take");
+  await shows(tab, "streaming", "Porto", "Take");
+  await tab.reload();
+  first.write(" the");
+  await shows(tab, "streaming", "Porto", "Take the");
+
+  await kill(server);
+  await shows(tab, "error", "Porto", "Take the");
+  server = await serve();
+  await tab.reload();
+  (await stage.call("/model/Porto", 2)).end("Book the Old Mill.");
+  await endsWith(tab, "Porto", "Book the Old Mill.");
+  await Promise.all([tab.waitForResponse(/stream$/), tab.reload()]);
+  await tab.getByText("Searching").waitFor();
+  await endsWith(tab, "Porto", "Book the Old Mill.");
+  assert.equal(stage.callsOf("/hotels/Porto").length, 1);
+});
+
+test("a deploy lets a tool finish, also after its user has left", async () => {
+  const tab = await ask("Faro"), address = tab.url(), search = await stage.call("/hotels/Faro");
+  await tab.goto("about:blank");
+  const gone = kill(server, "SIGTERM");
+  await fetch(`${stage.url}/nothing`); // the server has got the signal when it has rendered this
+  search.end("Sea View");
+  await gone;
+  server = await serve();
+  (await stage.call("/model/Faro")).end("Book the Sea View.");
+  await tab.goto(address);
+  await endsWith(tab, "Faro", "Book the Sea View.");
+  assert.equal(stage.callsOf("/hotels/Faro").length, 1);
+});
+
+test("only the owner can ask, resume and stop, and a stop keeps the text", async () => {
+  const tab = await ask("Braga"), id = idOf(tab);
+  (await stage.call("/hotels/Braga")).end("Garden House");
+  (await stage.call("/model/Braga")).write("Take");
+  assert.equal((await fetch(`${stage.url}/api/chat`, { method: "POST", body: JSON.stringify({ id }) })).status, 403);
+  for (const method of ["GET", "DELETE"]) assert.equal((await fetch(`${stage.url}/api/chat/${id}/stream`, { method })).status, 403);
+  await shows(tab, "streaming", "Braga", "Take");
+  await tab.getByRole("button", { name: "Stop" }).click();
+  await endsWith(tab, "Braga", "Take");
+});
