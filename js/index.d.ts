@@ -304,6 +304,8 @@ export interface Step extends StepRunner {
   toolCall(id: string, name: string, args: unknown): void;
   /** Adds events. They are stored with the result of the step, or never. */
   emit<E extends AgentEvent[]>(...events: E): void;
+  /** Stores a CUSTOM event at once. It stays if the step fails or is cut off. An event that the cluster rejects is dropped. */
+  progress(name: string, value?: unknown): void;
   /** Adds the tokens of a model call to the run. They also count if the step or the run fails. `invoke` does this by itself. */
   usage(tokens: Usage): void;
 }
