@@ -1,7 +1,8 @@
 // The habits of real providers, in both languages, and with the hosts of e089cd4c.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { recordsOf } from "./stage.js";
+import { resumeResponse, toModelMessages, toUIMessages } from "@runlog/client/ai-sdk";
+import { cluster, recordsOf } from "./stage.js";
 import { differences, framesIn } from "./traffic/content.js";
 import { chunk, habits, streamed } from "./traffic/habits.js";
 import { play, startPlayers } from "./traffic/players.js";
@@ -40,6 +41,14 @@ for (const [language, player] of Object.entries(startPlayers())) {
         }
       });
     }
+
+    it("shows a page of the AI SDK the sources, and that it must not run a built-in tool", async () => {
+      const { runId: threadId } = await play(habits["a search between two texts"].exchanges, player), history = await cluster.log.history(threadId);
+      for (const parts of [framesIn(await (await resumeResponse(cluster.log, threadId)).text()), toUIMessages(history)[1].parts]) {
+        assert.deepEqual([parts.find(({ toolCallId }) => toolCallId).providerExecuted, parts.some(({ type }) => type === "source-url")], [true, true]);
+      }
+      assert.deepEqual((await toModelMessages(history)).map(({ role }) => role), ["user", "assistant", "tool", "assistant"]);
+    });
 
     it("takes [DONE] for no end if the usage is missing, too", async () => {
       const { first, lines } = await play([streamed("openai", [chunk({ content: "Ha" })], { stream_options: { include_usage: true } })], player);

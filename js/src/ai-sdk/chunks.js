@@ -1,7 +1,7 @@
 // The events of a run as the chunks of a UI message stream.
 import { isWithdrawal } from "../events.js";
 import { parsed } from "../json.js";
-import { findCall, markOf, resultState } from "./marks.js";
+import { findCall, isPart, markOf, resultState } from "./marks.js";
 import { beginsStep } from "./ui-messages.js";
 
 /**
@@ -62,7 +62,7 @@ export class Chunks {
       case "TOOL_CALL_RESULT":
         return yield* this.#result(event);
       case "ACTIVITY_SNAPSHOT":
-        return markOf(event).step === undefined ? undefined : yield* this.#newPart(event, event.content);
+        return isPart(event) ? yield* this.#newPart(event, event.content) : undefined;
       case "CUSTOM":
         return event.name?.startsWith("data-") ? yield { type: event.name, data: event.value, transient: true } : undefined;
       case "RUN_ERROR":
@@ -112,7 +112,7 @@ export class Chunks {
     this.#calls.delete(toolCallId);
     if (!call || markOf(call.start).parsed) return; // `onToolCall` must not get the call twice
     if (isWithdrawal(end)) return yield* this.#withdraw("toolCallId", toolCallId);
-    const { providerMetadata, providerExecuted, dynamic, title, toolMetadata } = { ...markOf(call.start), ...markOf(end) };
+    const { providerMetadata, providerExecuted = call.start.metadata?.providerTool, dynamic, title, toolMetadata } = { ...markOf(call.start), ...markOf(end) };
     const input = parsed(call.args || "{}");
     // Arguments that are not JSON must not reach `onToolCall`. A repair or an error follows.
     const type = input === undefined ? "tool-input-start" : "tool-input-available";

@@ -32,6 +32,9 @@ export const marked = (mark) => ({ "ai-sdk": mark });
  */
 export const markOf = (thing) => thing?.metadata?.["ai-sdk"] ?? {};
 
+/** isPart reports whether the content of an activity is a part of a UI message. The durable fetch stores sources and files without a mark. @param {any} activity */
+export const isPart = (activity) => markOf(activity).step !== undefined || (activity.content?.type === activity.activityType && /^(file|source-url|source-document)$/.test(activity.activityType));
+
 /**
  * outputMetadata marks a result that is a string, if a reader could take it for JSON.
  * @param {unknown} output

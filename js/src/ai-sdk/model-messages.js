@@ -17,7 +17,7 @@ export async function toModelMessages(history, options) {
   const { tools, allowUntrustedInstructions } = checkOptions("toModelMessages", options);
   const { messages: all, interrupts } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
   const prompt = new Prompt(all, tools);
-  const converted = toUIMessages({ messages: forModel(all, allowUntrustedInstructions), interrupts });
+  const converted = toUIMessages({ messages: forModel(all, allowUntrustedInstructions).map(withPlainCalls), interrupts });
   for (const message of converted) {
     const { role, parts } = message;
     if (role === "system") prompt.add(defined({ role, content: parts.map((/** @type {any} */ { text }) => text ?? "").join(""), providerOptions: parts[0]?.providerMetadata }));
@@ -26,6 +26,9 @@ export async function toModelMessages(history, options) {
   }
   return prompt.messages();
 }
+
+/** The built-in tools of the durable fetch do not have the form that the SDK's providers expect of theirs. @param {any} message */
+const withPlainCalls = (message) => ({ ...message, toolCalls: message.toolCalls?.map((/** @type {any} */ call) => ({ ...call, metadata: { ...call.metadata, providerTool: undefined } })) });
 
 /**
  * @typedef {Array<{ place: number, part: object }>} Content the parts of a message, which `place` sorts

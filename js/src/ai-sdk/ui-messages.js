@@ -1,6 +1,6 @@
 // AG-UI messages as UI messages of the AI SDK.
 import { parsed } from "../json.js";
-import { findCall, markOf, resultState } from "./marks.js";
+import { findCall, isPart, markOf, resultState } from "./marks.js";
 /** @import { History } from "../types.js" */
 /** @import { Mark } from "./marks.js" */
 
@@ -103,9 +103,9 @@ function questionParts(content, providerMetadata) {
  */
 function* answerParts(message, calls) {
   const { id, role, content, toolCalls } = message;
-  const { step, providerMetadata, citations } = markOf(message);
+  const { providerMetadata, citations } = markOf(message);
   if (role === "reasoning") yield { from: message, part: { type: "reasoning", id, text: content, providerMetadata, state: "done" } };
-  if (role === "activity" && step !== undefined) yield { from: message, part: content };
+  if (role === "activity" && isPart(message)) yield { from: message, part: content };
   if (role !== "assistant") return;
   if (content || providerMetadata) yield { from: message, part: { type: "text", text: content ?? "", providerMetadata, citations, state: "done" } };
   for (const call of toolCalls ?? []) yield { from: call, part: calls.partOf(call) };
@@ -169,7 +169,7 @@ class Calls {
   /** @param {any} call */
   partOf(call) {
     const { id: toolCallId, function: { name, arguments: args } } = call;
-    const { providerMetadata, providerExecuted, dynamic, title, toolMetadata } = markOf(call);
+    const { providerMetadata, providerExecuted = call.metadata?.providerTool, dynamic, title, toolMetadata } = markOf(call);
     const result = this.#results.get(toolCallId);
     const asked = this.#interrupts.get(toolCallId);
     const sent = parsed(args) ?? {};
