@@ -101,12 +101,12 @@ test("the page offers only what a key may do", async () => {
 });
 
 test("with UUIDs, each row shows its agent and what it waits for, also on a phone", async () => {
-  const runId = `uuid:${crypto.randomUUID()}`, agent = "refunds";
+  const runId = `uuid-${crypto.randomUUID()}`, agent = "refunds";
   await ask(runId, { agent, threadId: crypto.randomUUID(), input: { messages: [{ id: "q", role: "user", content: "Please refund my order from last Tuesday." }] } });
   await api("POST", "/v1/claims", { holder: "host-7f3a9c", agent, leaseMs: 600_000 });
   const body = JSON.stringify({ type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [{ id: "ok", reason: "approval" }] } });
   await node.fetch(`${url}/v1/runs/${runId}/events`, { method: "POST", body, headers: { authorization: `Bearer ${node.root}`, "run-epoch": "1" } });
-  const { page, errors } = await visit("/ui/?prefix=uuid:"), row = page.locator(`tr[data-run-id="${runId}"]`);
+  const { page, errors } = await visit("/ui/?prefix=uuid-"), row = page.locator(`tr[data-run-id="${runId}"]`);
   await row.getByText("waits for an answer").waitFor();
   for (const width of [1280, 700, 390]) {
     await page.setViewportSize({ width, height: 800 });
