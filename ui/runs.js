@@ -106,7 +106,7 @@ function row(r, changed, error) {
   const quiet = Date.now() - r.updatedAt, ms = lasted(r, Date.now()), detail = waitDetail(r);
   return html`<tr data-run-id=${r.runId} data-status=${r.status} data-changed=${String(changed)}>
     ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, r.summary, html`${relatives(r)}${r.threadId === r.runId ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" aria-label="Thread ${r.threadId}">thread ${briefId(r.threadId)}</a>`}`)}
+      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" title=${r.threadId}>thread ${briefId(r.threadId)}</a>`}`)}
     ${r.agent ? html`<td class="ids agent"><a href="/ui/?${new URLSearchParams({ agent: r.agent })}" aria-label="agent ${r.agent}" title="All runs of ${r.agent}">${r.agent}</a></td>`
       : html`<td class="none dim">–</td>`}
     <td class=${error ? "error" : nothing} title=${r.lease?.holder ? `Last host: ${r.lease.holder}` : nothing}>${status(r)}${detail ? html`<span class="below detail" title=${detail}>${detail}</span>` : nothing}

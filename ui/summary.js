@@ -12,7 +12,7 @@ import { tokensInWords } from "./tokens.js";
  */
 export function named(href, id, summary, beside = nothing) {
   const title = bare(summary?.title ?? "").trim();
-  return html`<td class="named">${title ? html`<a class="title" href=${href} title=${title} dir="auto">${title}</a>` : nothing}<a class="id" href=${href} title=${id} aria-label=${id}>${briefId(id)}</a>${beside}</td>`;
+  return html`<td class="named">${title ? html`<a class="title" href=${href} title=${title} dir="auto">${title}</a>` : nothing}<a class="id" href=${href} title=${id}>${briefId(id)}</a>${beside}</td>`;
 }
 
 /** The heads of the columns that summaryCells fills. */
