@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -144,7 +145,7 @@ var said = regexp.MustCompile("(?:msg=\"|`)([a-z]+(?:[ ,:;'-]+[a-z]+){2,})[^`\n]
 // foreign has the messages of libraries and of the system that pages quote, and commands.
 var foreign = regexp.MustCompile(`^(heartbeat timeout reached|failed to (make|copy|install) |runlog |np[mx]? |sudo |go (run|test|get|doc) |make |kubectl |podman |docker )`)
 
-// TestMessages holds the messages that how-to guides quote to the source, so that operators find them in their logs.
+// TestMessages holds the messages that the pages for operators quote to the source, so that operators find them in their logs.
 func TestMessages(t *testing.T) {
 	t.Parallel()
 	var source strings.Builder
@@ -161,7 +162,7 @@ func TestMessages(t *testing.T) {
 	}
 	checked := 0
 	for path, text := range pages(t) {
-		if !strings.HasPrefix(path, "howto/") {
+		if !strings.HasPrefix(path, "howto/") && path != "reference/operations.md" && path != "reference/retention.md" {
 			continue
 		}
 		for _, m := range said.FindAllStringSubmatch(text, -1) {
@@ -223,5 +224,35 @@ func TestPackages(t *testing.T) {
 		if folder := filepath.Base(filepath.Dir(file)); !strings.Contains(text, "["+folder+"](") && folder != "examples" {
 			t.Errorf("internals/architecture.md does not name %s", folder)
 		}
+	}
+}
+
+// Each figure of the README links to the section that has it. A new measurement must change both.
+func TestReadmeFigures(t *testing.T) {
+	t.Parallel()
+	figure := regexp.MustCompile(`\[(\d[^\]]*)\]\(docs/reference/performance.md(#[\w-]+)\)`)
+	figures := figure.FindAllStringSubmatch(page(t, filepath.Join(root, "README.md")), -1)
+	if len(figures) != 3 {
+		t.Errorf("the README has %d figures, want three", len(figures))
+	}
+	withoutCommas := strings.NewReplacer(",", "").Replace
+	sections := strings.Split(withoutCommas(page(t, "reference/performance.md")), "\n## ")
+	for _, f := range figures {
+		cell := regexp.MustCompile(`\| ` + regexp.QuoteMeta(withoutCommas(f[1])) + `\b`)
+		if !slices.ContainsFunc(sections, func(s string) bool { return anchors("## " + s)[f[2]] && cell.MatchString(s) }) {
+			t.Errorf("the README says %s, but reference/performance.md%s does not", f[1], f[2])
+		}
+	}
+}
+
+// The guide shows the example of server.Run, which the compiler checks. TestRun of that package runs such a node.
+func TestServerExample(t *testing.T) {
+	t.Parallel()
+	body := regexp.MustCompile(`(?s)func ExampleRun\(\) \{(.*?\n)\}`).FindStringSubmatch(page(t, filepath.Join(root, "server", "example_test.go")))
+	if body == nil {
+		t.Fatal("package server has no ExampleRun")
+	}
+	if block := "```go" + strings.ReplaceAll(body[1], "\n\t", "\n") + "```"; !strings.Contains(page(t, "howto/cluster.md"), block) {
+		t.Errorf("howto/cluster.md does not show\n%s", block)
 	}
 }

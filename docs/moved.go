@@ -19,7 +19,7 @@ var Moved = map[string]string{
 	"howto/read-a-transcript-at-an-offset.md": "howto/http.md#read-a-transcript",
 	"howto/regenerate-and-edit.md":            "howto/chat.md#regenerate-and-edit",
 	"howto/run-an-agent.md":                   "howto/coding-agents.md",
-	"howto/sandbox-agent.md":                  "howto/coding-agents.md#the-sandbox-agent-sdk",
+	"howto/sandbox-agent.md":                  "reference/protocols.md#the-sandbox-agent-sdk",
 	"howto/sidebar-of-threads.md":             "howto/chat.md#list-threads",
 	"howto/tail-and-resume.md":                "howto/http.md#tail-and-resume",
 	"howto/take-over.md":                      "howto/http.md#take-over-a-run",

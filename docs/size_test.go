@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// Readers find their way in a manual with few pages. Describe a new feature on the page of its topic, and move details to
-// openapi.yaml, to the help of a flag, or to a comment.
+// Readers find their way in a manual with few pages. Show a new feature in the guide to its topic, with an example. Its rules for
+// rare cases belong in the reference, and those that only a maintainer needs in a comment.
 func TestSize(t *testing.T) {
 	t.Parallel()
-	limits := map[string]int{"manual": 37, "internals": 5, "decisions": 23}
+	limits := map[string]int{"manual": 43, "internals": 5, "decisions": 23}
 	counts := map[string]int{}
 	for path := range pages(t) {
 		part := "manual"

@@ -40,7 +40,7 @@ func (k *keeper) those(keep func(*keptRun) bool) []*keptRun {
 	return slices.DeleteFunc(slices.Clone(k.runs), func(r *keptRun) bool { return !keep(r) })
 }
 
-// due returns the runs that can be purged now, according to docs/howto/delete.md.
+// due returns the runs that can be purged now, according to docs/reference/retention.md.
 func (k *keeper) due(now event.Time) []event.RunID {
 	return idsOfKept(k.those(func(r *keptRun) bool {
 		keepMs := cmp.Or(r.retain, k.by.MaxAgeMs)

@@ -1,5 +1,5 @@
 // Package tables writes ended runs as Parquet files for SQL engines. Each pack of the archive gets three files: its
-// runs, their messages and their tool calls. docs/howto/inspect.md describes the columns.
+// runs, their messages and their tool calls. docs/reference/operations.md describes the columns.
 //
 // The rows come from the run, its transcript and its tool history, as the API returns them. So they contain no step
 // records and no withdrawn text.
