@@ -1,7 +1,7 @@
 // What a page has posted to a route. The cluster trusts the route's key, so the rules for tickets are applied here.
 import { isRestricted } from "../conversation/questions.js";
 import { wasDeleted } from "./deleted.js";
-import { answeredAs } from "./ui-messages.js";
+import { answeredAs, sameCall } from "./ui-messages.js";
 
 /** Refusal is a mistake of the page, which gets its text. */
 export class Refusal extends Error {
@@ -16,9 +16,9 @@ export class Refusal extends Error {
 }
 
 const isName = (/** @type {unknown} */ value) => typeof value === "string" && value !== "";
-const isPart = (/** @type {any} */ part) => isName(part?.type) && (part.type !== "text" || typeof part.text === "string") && (part.type !== "file" || isName(part.url)) &&
+const isValidPart = (/** @type {any} */ part) => isName(part?.type) && (part.type !== "text" || typeof part.text === "string") && (part.type !== "file" || isName(part.url)) &&
   (part.toolCallId === undefined || (isName(part.toolCallId) && isName(part.state)));
-const isMessage = (/** @type {any} */ message) => isName(message?.id) && Array.isArray(message.parts) && message.parts.every(isPart);
+const isMessage = (/** @type {any} */ message) => isName(message?.id) && Array.isArray(message.parts) && message.parts.every(isValidPart);
 const isInstruction = (/** @type {any} */ message) => ["system", "developer"].includes(message?.role);
 const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(message?.role);
 
@@ -48,7 +48,24 @@ export function requestOf(nodes, posted, answerId, trusted) {
       }
       if (logged.length > 0 || earlier.length === 0 || (await wasDeleted(nodes, thread))) return logged;
       if (!earlier.every((message) => isMessage(message) && (isTurn(message) || isInstruction(message)))) throw new Refusal(400, "An earlier message is no UI message.");
-      return [...earlier, last];
+      if (trusted || last.role === "user") return [...earlier, last];
+      const stored = given[earlier.length];
+      if (!isMessage(stored) || (posted.message && earlier.length === given.length - 1)) throw new Refusal(400, "The earlier messages lack this answer.");
+      return [...earlier, withDecisions(stored, last)];
     },
   };
 }
+
+/**
+ * withDecisions returns an answer from the app's table. A page can only add the approvals and outputs that its calls wait for.
+ * @param {any} stored
+ * @param {any} posted
+ */
+const withDecisions = (stored, posted) => ({
+  ...stored,
+  parts: stored.parts.map((/** @type {any} */ part) => {
+    const { state, approval, output, errorText } = (part.toolCallId && sameCall(posted.parts, part)) ?? {};
+    if (part.state === "approval-requested" && state === "approval-responded") return { ...part, state, approval };
+    return part.state === "input-available" && ["output-available", "output-error"].includes(state) ? { ...part, state, output, errorText } : part;
+  }),
+});
