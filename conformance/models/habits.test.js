@@ -50,6 +50,22 @@ for (const [language, player] of Object.entries(startPlayers())) {
       assert.deepEqual((await toModelMessages(history)).map(({ role }) => role), ["user", "assistant", "tool", "assistant"]);
     });
 
+    it("gives a shell its result in the next run", async () => {
+      const [call, result] = habits["a shell that the program runs"].exchanges, { runId: threadId } = await play([call], player);
+      await play([result], player, player, threadId);
+      assert.match((await cluster.log.history(threadId)).messages.find(({ role }) => role === "tool").content, /map\.txt/);
+    });
+
+    it("stores no unfinished poll inside a step, whose next attempt would get it again", async () => {
+      const { exchanges, lines } = habits["an answer from the background"], played = await play(exchanges.map((one) => ({ ...one, inStep: true })), player);
+      assert.deepEqual([(await recordsOf(played.runId)).flatMap(({ value }) => value?.body.status ?? []), played.lines], [["queued", "completed", "completed"], lines]);
+    });
+
+    it("takes [DONE] for no end in the middle of a call", async () => {
+      const { first, lines } = await play([streamed("openai", [chunk({ tool_calls: [{ index: 0, id: "c", function: { name: "pay", arguments: '{"euros":1' } }] })])], player);
+      assert.deepEqual([first.requests.length, lines], [2, []]);
+    });
+
     it("takes [DONE] for no end if the usage is missing, too", async () => {
       const { first, lines } = await play([streamed("openai", [chunk({ content: "Ha" })], { stream_options: { include_usage: true } })], player);
       assert.deepEqual([first.requests.length, lines], [2, []]);

@@ -89,7 +89,7 @@ export const habits = {
     lines: [...searched.flatMap((line) => Array(260).fill(line)), "assistant: Six"],
   },
   "a shell that the program runs": {
-    exchanges: [whole("responses", response([shell])), whole("responses", response([text("One file.")]), { input: [...messages, shell, listed] })],
+    exchanges: [{ ...whole("responses", response([shell])), inStep: true }, whole("responses", response([text("One file.")]), { input: [listed], previous_response_id: "resp_1" })],
     lines: ['built-in call: shell {"action":{"commands":["ls"]}}', `built-in tool: ${JSON.stringify(listed)}`, "assistant: One file."], next: ["commands", "map.txt"], crashes: true,
   },
   "the free text of a custom tool": {

@@ -43,8 +43,8 @@ const read = async (path) => (await fetch(`${cluster.url}/v1/runs/${path}`)).jso
 const question = () => ({ messages: [{ id: crypto.randomUUID(), role: "user", content: "Go on." }] });
 
 /** play lets one player send the requests and release its run. The second one takes that over, and sends them again. */
-export async function play(exchanges, player, successor = player) {
-  const runId = crypto.randomUUID(), threadId = runId;
+export async function play(exchanges, player, successor = player, thread) {
+  const runId = crypto.randomUUID(), threadId = thread ?? runId;
   const first = await player({ task: "begin", exchanges, runId, threadId, input: question() }), second = await successor({ task: "finish", exchanges, runId });
   const [{ messages }, { usage = [] }] = await Promise.all([read(`${runId}/transcript`), read(runId)]);
   const history = async (api, model) => (await player({ task: "history", api, model, threadId, input: question() })).history;

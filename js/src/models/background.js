@@ -1,7 +1,7 @@
 // With `background: true`, OpenAI first answers "queued". The program then retrieves the response until it has ended.
 // Each retrieval is a step, and the first one with the end puts the answer into the conversation.
 import { perObject } from "../platform/per-object.js";
-import { unwrapped } from "../records/shared-texts.js";
+import { earlierAnswers } from "./names.js";
 import { addressOf } from "./request.js";
 import { responses } from "./responses.js";
 /** @import { Json, ModelRequest, Steps } from "../types.js" */
@@ -15,6 +15,13 @@ export const backgroundsOf = perObject(() => /** @type {Map<string, Background>}
 export const isUnfinished = (request, body) => Boolean(request.body.background) && ["queued", "in_progress"].includes(body?.status);
 
 /**
+ * isPlainPoll reports whether a retrieval becomes a step only if it finds the end. Each attempt of a step around it would otherwise get
+ * the stored "in_progress" again.
+ * @type {(scope: import("../types.js").Scope, request: ModelRequest) => boolean}
+ */
+export const isPlainPoll = ({ outer }, { retrieves, streams }) => Boolean(outer && retrieves && !retrieves.hasEnded && !streams);
+
+/**
  * readRetrieval returns the request, if a call of `fetch` retrieves a response that this run has begun in the background.
  * @param {Steps} steps
  * @param {any} input
@@ -24,9 +31,7 @@ export const isUnfinished = (request, body) => Boolean(request.body.background) 
 export function readRetrieval(steps, input, init) {
   const { url } = addressOf(input), id = /\/responses\/([^/]+)\/?$/.exec(url?.pathname ?? "")?.[1];
   if (!url || !id || (init?.method ?? input.method ?? "GET").toUpperCase() !== "GET") return undefined;
-  // The records also have the requests inside steps that this host has skipped.
-  const known = [...steps.past.records.filter(({ step = "" }) => /(^|\/)model:/.test(step)).map(({ value }) => unwrapped(value)?.background), ...backgroundsOf(steps).values()];
-  const retrieves = known.findLast((one) => one && [one.id, encodeURIComponent(one.id)].includes(id));
+  const retrieves = [...earlierAnswers(steps).map(({ background }) => background), ...backgroundsOf(steps).values()].findLast((one) => one && [one.id, encodeURIComponent(one.id)].includes(id));
   if (!retrieves) return undefined;
   backgroundsOf(steps).set(retrieves.id, retrieves);
   const { model } = retrieves, streams = url.searchParams.get("stream") === "true", headers = new Headers(init?.headers ?? input.headers);

@@ -1,5 +1,5 @@
 // Chat Completions, from OpenAI and from the many servers that copy it. A stream is joined into one chunk.
-import { isObject } from "../json.js";
+import { isObject, parsed } from "../json.js";
 import { emptyObject, objectsIn, outputOf, overlay, textIn } from "./format.js";
 import { dataEvent, done } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
@@ -103,7 +103,8 @@ class ChunkJoiner {
    * @type {import("./format.js").Joiner["isComplete"]}
    */
   isComplete(request, isDone) {
-    const hasEnd = isDone && Boolean(this.#head.usage || !request.stream_options?.include_usage);
+    const isCut = [...this.#choices.values()].some(({ calls }) => calls.some((call) => parsed(textIn(call.function?.arguments) || "{}") === undefined));
+    const hasEnd = isDone && !isCut && Boolean(this.#head.usage || !request.stream_options?.include_usage);
     return this.#choices.size > 0 && (hasEnd || [...this.#choices.values()].every(({ choice, delta }) => choice.finish_reason || delta.audio?.expires_at));
   }
 }

@@ -3,8 +3,10 @@
 import { callEvents, resultEvent } from "../events.js";
 import { perObject } from "../platform/per-object.js";
 import { bodyOf } from "./answer.js";
+import { earlierCallsOf } from "./earlier-calls.js";
 import { extrasOf } from "./extras.js";
 import { objectsIn } from "./format.js";
+import { earlierAnswers } from "./names.js";
 /** @import { Attempt, Json, ModelRequest, Steps } from "../types.js" */
 /** @import { Answer } from "./answer.js" */
 
@@ -14,7 +16,7 @@ import { objectsIn } from "./format.js";
 const roomChars = 100_000, roomEvents = 300;
 
 /** The built-in tools whose results a request can bring. It maps the ids of the provider to those of the conversation. */
-const openCallsOf = perObject(() => /** @type {Map<unknown, string>} */ (new Map()));
+const openCallsOf = perObject((/** @type {Steps} */ steps) => new Map(earlierAnswers(steps).flatMap(({ openCalls = [] }) => openCalls)));
 
 /**
  * emitExtras adds the extras of an answer to its attempt. It returns what the answer must store for `finishExtras`.
@@ -59,14 +61,19 @@ export async function finishExtras(steps, request, answer) {
 
 /**
  * builtInResults returns the events for the results that a request of Responses gives to built-in tools, such as a shell.
+ * A call of an earlier run counts only if the provider keeps the conversation. A history has a made-up result for it.
  * @param {Steps} steps
  * @param {Json} request
  */
-export const builtInResults = (steps, { input }) => objectsIn(input).filter(({ type }) => /_(output|response)$/.test(type)).reverse().flatMap((item) => {
-  const open = openCallsOf(steps), sentId = item.call_id ?? item.approval_request_id, id = open.get(sentId);
-  open.delete(sentId);
-  return id && !steps.toolPlaces.has(id) ? resultEvent(id, JSON.stringify(item), { providerTool: true }) : [];
-}).reverse();
+export async function builtInResults(steps, { input, previous_response_id, conversation }) {
+  const items = objectsIn(input).filter(({ type }) => /(?<!(function|custom_tool)_call)_(output|response)$/.test(type));
+  const earlier = items.length > 0 && (previous_response_id || conversation) ? await earlierCallsOf(steps) : [];
+  return [...new Map(items.map((item) => [item.call_id ?? item.approval_request_id, item]))].flatMap(([sentId, item]) => {
+    const id = openCallsOf(steps).get(sentId) ?? earlier.find((call) => call.id === sentId)?.id;
+    openCallsOf(steps).delete(sentId);
+    return id && !steps.toolPlaces.has(id) ? resultEvent(id, JSON.stringify(item), { providerTool: true }) : [];
+  });
+}
 
 /**
  * @param {import("./extras.js").Extra} extra

@@ -5,7 +5,7 @@ import { followsAwait, isBound } from "../runtime/current.js";
 import { beforeAgents } from "../runtime/working-agents.js";
 import { stepOptionsOf } from "../steps/arguments.js";
 import { warnOnce } from "../warnings.js";
-import { readRetrieval } from "./background.js";
+import { isPlainPoll, isUnfinished, readRetrieval } from "./background.js";
 import { bound, callerOf, endedText, marksOf, warnIfUnbound } from "./binding.js";
 import { mistake, tooLate } from "./failure.js";
 import { ModelCall } from "./model-call.js";
@@ -52,6 +52,10 @@ function fetchWith(taker, options) {
     if (!request) return send(init);
     if (steps.globalHooks && taker !== "fetchFor") followQueues(); // the agent can have imported one
     if (steps.isClosed && !scope.isStopped) return tooLate(scope);
+    if (isPlainPoll(scope, request)) {
+      const response = await send(init);
+      if (!response.ok || isUnfinished(request, await response.clone().json())) return response;
+    }
     const { body, changes } = await withoutStaleThinking(steps, request);
     return new ModelCall(caller, { ...request, body }, (signal) => send({ ...init, ...changes, signal }), settings).start();
   };

@@ -82,7 +82,7 @@ export class ModelCall {
   /** @returns {Promise<Answer>} */
   async #step() {
     const scope = this.#scope, { format, body, streams } = this.#request, { attempts, delayMs } = this.#settings;
-    const results = [...closeCalls({ steps: this.#steps, scope }, format.inputsOf(body)), ...builtInResults(this.#steps, body)];
+    const results = closeCalls({ steps: this.#steps, scope }, format.inputsOf(body));
     const [own, setup] = await Promise.all([digestsOf(this.#request), format === anthropic ? setupIn(scope, body) : undefined, scope.ready()]);
     this.#setup = setup;
     const retry = { attempts, delayMs, when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient };
@@ -103,7 +103,7 @@ export class ModelCall {
     const request = this.#request, { timeoutMs } = this.#settings, stop = new AbortController();
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => abortWith(signal, stop));
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
-    for (const result of results.splice(0)) this.#steps.stream(result); // the log drops one that it has
+    for (const result of [...results.splice(0), ...(await builtInResults(this.#steps, request.body))]) this.#steps.stream(result); // the log drops one that it has
     if (!request.retrieves) attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents, request.model, this.#steps.expectedModels);
     try {
       if (this.#settings.storeInstructions && !request.retrieves) await attempt.storeInstructions({ model: request.model, ...request.body });

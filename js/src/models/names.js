@@ -3,6 +3,7 @@
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
+import { unwrapped } from "../records/shared-texts.js";
 import { warnOnce } from "../warnings.js";
 import { failRun } from "./failure.js";
 /** @import { ModelRequest, Scope } from "../types.js" */
@@ -55,6 +56,12 @@ const nameOf = (digests) => ["model", ...(digests[2] === digests[3] ? digests.sl
  * @param {Digests} b
  */
 const fit = (a, b) => [...a, "end"].findIndex((one, at) => one !== b[at]);
+
+/**
+ * earlierAnswers returns the answers that earlier hosts have stored, also inside steps that this host skips.
+ * @type {(steps: import("../types.js").Steps) => import("./answer.js").Answer[]}
+ */
+export const earlierAnswers = ({ past }) => past.records.filter(({ step = "", value }) => /(^|\/)model(:\w{8}){3,4}#\d+$/.test(step) && value).map(({ value }) => unwrapped(value));
 
 /** namesIn returns the names of a scope that is ready. */
 export const namesIn = perObject((/** @type {Scope} */ scope) => new Names(scope));

@@ -5,16 +5,14 @@ Each retrieval is a step, and the first one with the end puts the answer into th
 
 from .._events import Json
 from .._steps._execution import Execution
+from ._names import earlier_answers
 
 
 class Backgrounds:
     """The responses that a run has begun in the background. Each has `id`, `model`, `isSilent` and `hasEnded`."""
 
     def __init__(self, execution: Execution) -> None:
-        # The journal also has the requests inside steps that this host skips.
-        records = execution.journal.finished.copy()
-        values = (record.get("value") for name, record in records.items() if "/model:" in f"/{name}")
-        known = [value["background"] for value in values if isinstance(value, dict) and "background" in value]
+        known = [answer["background"] for answer in earlier_answers(execution.journal) if "background" in answer]
         self.by_id: dict[str, Json] = {one["id"]: {**one} for one in known}
 
 

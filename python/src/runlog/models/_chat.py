@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import Json, as_text, to_text
+from .._events import Json, as_text, parse_object, to_text
 from ._sent import DeltaForm
 from ._wire import Call, Result, Wire, objects_in, openai_tokens, text_of, texts_of, update, without
 
@@ -54,8 +54,11 @@ class Chat(Wire):
     def is_complete(self) -> bool:
         """Some servers send no finish_reason. A gateway can add `[DONE]` to half an answer, but not the usage."""
         has_usage = bool(self._head.get("usage")) or not self._has_usage_chunk()
-        has_reasons = all(choice.has_ended() for choice in self._choices.values())
-        return bool(self._choices) and ((has_usage or self.is_over) if has_reasons else (has_usage and self.is_over))
+        if all(choice.has_ended() for choice in self._choices.values()):
+            return bool(self._choices) and (has_usage or self.is_over)
+        functions = [call.get("function") or {} for choice in self._choices.values() for call in choice.calls]
+        is_cut = any(parse_object(text_of(one.get("arguments")) or "{}") is None for one in functions)
+        return has_usage and self.is_over and not is_cut
 
     def body(self) -> Json:
         return self._head | {"choices": [{"message": choice.delta} for _, choice in sorted(self._choices.items())]}

@@ -13,12 +13,15 @@ from .._step import Attempt
 from .._steps._execution import Execution
 from ._answer import calls_in, wire_of
 from ._display import Display
+from ._earlier_calls import EarlierCalls
 from ._extras import Extra, extras_of
+from ._names import earlier_answers
 from ._request import ModelRequest
 from ._scopes import Scopes
 from ._wire import objects_in
 
 _ROOM_CHARACTERS, _ROOM_EVENTS = 100_000, 300  # what the append of a record takes of the extras
+_RESULT_TYPE = re.compile("(?<!function_call)(?<!custom_tool_call)_(output|response)$")
 _BUILT_IN = {"providerTool": True}
 
 
@@ -27,7 +30,9 @@ class ExtraEvents:
 
     def __init__(self, execution: Execution) -> None:
         self._execution = execution
-        self._open_calls: dict[str, str] = {}  # the ids of the calls without a result, by those of the provider
+        pairs = [pair for answer in earlier_answers(execution.journal) for pair in answer.get("openCalls", ())]
+        self._open_calls = {str(sent_id): id for sent_id, id in pairs}
+        """The ids of the calls without a result, by those of the provider."""
 
     def emit(self, attempt: Attempt, display: Display, request: ModelRequest, stored: Json) -> None:
         """Adds the extras of an answer to its attempt. The answer gets what `finish` needs."""
@@ -69,12 +74,16 @@ class ExtraEvents:
                     if error.code not in ("invalid_event", "too_large"):
                         raise
 
-    def results_in(self, request: Json) -> list[Json]:
-        """Returns the events for the results that a request of Responses gives to built-in tools, such as a shell."""
-        items = [
-            one for one in objects_in(request.get("input")) if re.search("_(output|response)$", str(one.get("type")))
-        ]
+    async def results_in(self, request: Json) -> list[Json]:
+        """Returns the events for the results that a request of Responses gives to built-in tools, such as a shell.
+
+        A call of an earlier run counts only if the provider keeps the conversation. A history has a made-up result.
+        """
+        items = [one for one in objects_in(request.get("input")) if _RESULT_TYPE.search(str(one.get("type")))]
         newest = {str(item.get("call_id") or item.get("approval_request_id")): item for item in items}
+        if items and (request.get("previous_response_id") or request.get("conversation")):
+            earlier = await self._execution.shared(EarlierCalls).all()
+            self._open_calls |= {call.id: call.id for call in earlier if call.id in newest}
         answered = [sent_id for sent_id in newest if sent_id in self._open_calls]
         return [result_event(self._open_calls.pop(id), to_text(newest[id]), _BUILT_IN) for id in answered]
 

@@ -92,13 +92,12 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
     scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
     owed = scopes.owed([one for one in request.wire(request.body).inputs() if isinstance(one, Result)])
     results = [result_event(id, one.content, {"failed": True} if one.has_failed else None) for id, one in owed.items()]
-    results += extras.results_in(request.body)
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
     async def ask(step: Step) -> Json:
         attempt = step._work
         attempt.is_model_call = True
-        await _store_results(execution, results)
+        await _store_results(execution, results + await extras.results_in(request.body))
         prompt = request.body.get("messages") or request.body.get("input") or request.body.get("contents")
         if not request.retrieves:
             attempt.mark = mark_of(execution, prompt, request.model) or {"textOnly": True}

@@ -15,7 +15,9 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from .._errors import RunlogError
+from .._events import Json
 from .._records._entries import Entry
+from .._records._journal import Journal
 from .._warnings import warn_once
 from ._request import Digests
 
@@ -111,6 +113,12 @@ class Names:
             self._lent.append((first.digests, request))
         self._open.remove(first)
         return first.digests
+
+
+def earlier_answers(journal: Journal) -> list[Json]:
+    """Returns the answers that earlier hosts have stored, also inside steps that this host skips."""
+    records = journal.finished.copy().items()  # any thread may call this
+    return [one["value"] for name, one in records if _NAME.fullmatch(name.rpartition("/")[2]) and "value" in one]
 
 
 def _fit(request: Digests, recorded: Digests) -> int:

@@ -9,14 +9,14 @@ from datetime import timedelta
 from typing import Any
 
 from .._errors import RunlogError, StepFailed, describe
-from .._events import Json
+from .._events import Json, parse_object
 from .._options import flag_of, with_checked_methods
 from .._retry import Backoff, Retry
 from .._run import Run
 from .._runtime._calling import in_loop
 from .._runtime._threads import context_of_caller, in_thread
 from .._times import timeout_of
-from ._background import Backgrounds
+from ._background import Backgrounds, is_unfinished
 from ._caller import wait_for
 from ._clients import Clients
 from ._failures import ModelError, Reply, reply_to, unanswered
@@ -82,6 +82,8 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return error_response(request, error)
         if not run or not asked:
             return await client.send(request, stream=True)
+        if _is_plain_poll(run, request, asked) and not _has_end(asked, polled := await client.send(request)):
+            return polled
         caller = asyncio.get_running_loop()  # the connections belong to it
 
         async def send(exchange: Exchange) -> Json:
@@ -109,6 +111,8 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return error_response(request, error)
         if not run or not asked:
             return client.send(request, stream=True)
+        if _is_plain_poll(run, request, asked) and not _has_end(asked, polled := client.send(request)):
+            return polled
 
         def send(exchange: Exchange) -> Json:
             with _connected(request, exchange):
@@ -184,6 +188,19 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
     content = json.dumps(body).encode()
     request = http.Request(request.method, request.url, headers=headers, content=content, extensions=request.extensions)
     return request, model_request(request, content)
+
+
+def _is_plain_poll(run: Run[Any], request: Any, asked: ModelRequest) -> bool:
+    """Returns whether a retrieval becomes a step only if it finds the end.
+
+    Each attempt of a step around it would otherwise get the stored "in_progress" again.
+    """
+    may_go_on = asked.retrieves and not asked.retrieves.get("hasEnded") and request.url.params.get("stream") != "true"
+    return bool(may_go_on and context_of_caller().run(run._execution.scopes.attempt))
+
+
+def _has_end(asked: ModelRequest, response: Any) -> bool:
+    return response.is_success and not is_unfinished(asked.body, parse_object(response.content) or {})
 
 
 def _response(request: Any, reply: Reply) -> Any:
