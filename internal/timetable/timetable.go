@@ -1,4 +1,3 @@
-// Package timetable computes the times of a schedule from its cron expression and its zone.
 package timetable
 
 import (
@@ -6,9 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"sync"
 	"time"
-	_ "time/tzdata" // a container often has no zones
 
 	cron "github.com/netresearch/go-cron"
 )
@@ -34,10 +31,6 @@ var (
 	parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.DowOrDom | cron.StepWildcard).WithMaxSearchYears(41)
 
 	dialect = regexp.MustCompile(`(?i)#|\b\d*(L|W|LW|H)\b`)
-
-	// zoneName leaves out the other files in a system's folder of zones, such as localtime.
-	zoneName = regexp.MustCompile(`^[A-Z][\w+-]*(/[A-Z][\w+-]*)*$`)
-	zones    sync.Map // of *time.Location, by name
 )
 
 // Table is an endless series of times.
@@ -77,21 +70,6 @@ func Parse(expression, zone string, origin time.Time) (Table, error) {
 		return Table{}, ErrNever
 	}
 	return t, nil
-}
-
-func loadZone(name string) (*time.Location, error) {
-	if known, ok := zones.Load(name); ok {
-		return known.(*time.Location), nil
-	}
-	if name == "Local" || !zoneName.MatchString(name) {
-		return nil, ErrZone
-	}
-	location, err := time.LoadLocation(name)
-	if err != nil {
-		return nil, ErrZone
-	}
-	zones.Store(name, location)
-	return location, nil
 }
 
 // After returns the first time after a moment.

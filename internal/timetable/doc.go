@@ -1,0 +1,2 @@
+// Package timetable computes the times of a schedule from its cron expression and its zone.
+package timetable

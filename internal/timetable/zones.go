@@ -1,0 +1,67 @@
+package timetable
+
+import (
+	"archive/zip"
+	_ "embed" // for zones.zip
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+)
+
+// ownZones is IANA's time zone database, which is in the public domain. scripts/zones.sh writes the file. A container often
+// has no zones, and those of time/tzdata are as old as the major version of Go.
+//
+//go:embed zones.zip
+var ownZones string
+
+var (
+	// zoneName leaves out the other files in a system's folder of zones, such as localtime.
+	zoneName = regexp.MustCompile(`^[A-Z][\w+-]*(/[A-Z][\w+-]*)*$`)
+	edition  = regexp.MustCompile(`^(?:# version )?(\d{4}[a-z]+)`)
+
+	databases = sync.OnceValue(func() []fs.FS { return newestFirst(os.DirFS("/usr/share/zoneinfo")) })
+	zones     sync.Map // of *time.Location, by name
+)
+
+// newestFirst returns the binary's database, after that of the system if this is newer. A system can lack old names.
+func newestFirst(system fs.FS) []fs.FS {
+	own, err := zip.NewReader(strings.NewReader(ownZones), int64(len(ownZones)))
+	if err != nil {
+		panic(err) // the file is a part of the source
+	}
+	if editionOf(system) > editionOf(own) {
+		return []fs.FS{system, own}
+	}
+	return []fs.FS{own}
+}
+
+// editionOf returns the version of a database, such as 2026b, or "" if it names none.
+func editionOf(database fs.FS) string {
+	for _, name := range []string{"+VERSION", "tzdata.zi"} {
+		text, _ := fs.ReadFile(database, name) // macOS has the first file, and Linux the second
+		if found := edition.FindSubmatch(text); found != nil {
+			return string(found[1])
+		}
+	}
+	return ""
+}
+
+func loadZone(name string) (*time.Location, error) {
+	if known, ok := zones.Load(name); ok {
+		return known.(*time.Location), nil
+	}
+	if !zoneName.MatchString(name) {
+		return nil, ErrZone
+	}
+	for _, database := range databases() {
+		data, _ := fs.ReadFile(database, name) // no data is no zone
+		if location, err := time.LoadLocationFromTZData(name, data); err == nil {
+			zones.Store(name, location)
+			return location, nil
+		}
+	}
+	return nil, ErrZone
+}
