@@ -2,18 +2,21 @@ package tracing
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
-	"os"
-	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
+	common "go.opentelemetry.io/proto/otlp/common/v1"
+	resource "go.opentelemetry.io/proto/otlp/resource/v1"
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -21,46 +24,60 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// collector sends spans with OTLP over HTTP. It implements otlptrace.Client. OpenTelemetry's own client for HTTP would bring
-// gRPC into the binary.
+// collector sends spans with OTLP over HTTP. It implements otlptrace.Client. docs/adr/0018-libraries.md says why it is not
+// OpenTelemetry's own client.
 type collector struct {
-	url    string
+	url    *url.URL // only its host may be logged: the other parts can have secrets
 	header http.Header
 	http   http.Client
 	open   context.Context // ends when the tracer is closed, and with it all attempts
+	logger *slog.Logger
+	// busyUntil is the end of the last Retry-After, in Unix milliseconds.
+	busyUntil atomic.Int64
 }
 
 var _ otlptrace.Client = (*collector)(nil)
 
-// errRefused means that it is useless to send the same spans again.
-var errRefused = errors.New("the spans are refused")
-
 const (
-	sendWithin = 10 * time.Second // limits one request to the collector
+	// requestBytes is below 1 MiB, the default limit of nginx.
+	requestBytes = 1_000_000
+	// retryFor limits the attempts to send one request. The exporter of runs then looks again whether this node leads.
+	retryFor = 30 * time.Second
 	// The pause between two attempts doubles from firstPause to longestPause.
 	firstPause   = 500 * time.Millisecond
 	longestPause = 5 * time.Second
 )
 
-// newCollector returns a client for the collector at base. The variable OTEL_EXPORTER_OTLP_HEADERS can have further headers
-// as key=value,key=value, with percent-encoded values.
-func newCollector(open context.Context, base string) (*collector, error) {
-	c := &collector{open: open, url: strings.TrimSuffix(base, "/"), header: http.Header{"Content-Type": {"application/x-protobuf"}}, http: http.Client{Timeout: sendWithin}}
-	if !strings.HasSuffix(c.url, "/v1/traces") {
-		c.url += "/v1/traces"
+// newCollector returns a client for the collector at base, with the settings of the environment.
+func newCollector(open context.Context, base string, logger *slog.Logger) (*collector, error) {
+	u, err := url.Parse(base)
+	if err != nil {
+		return nil, errors.New("the URL of the collector is invalid") // err would quote it
 	}
-	for pair := range strings.SplitSeq(os.Getenv("OTEL_EXPORTER_OTLP_HEADERS"), ",") {
-		if strings.TrimSpace(pair) == "" {
-			continue
-		}
-		key, encoded, ok := strings.Cut(pair, "=")
-		value, err := url.PathUnescape(strings.TrimSpace(encoded))
-		if !ok || err != nil {
-			return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_HEADERS is not a list of key=value")
-		}
-		c.header.Set(strings.TrimSpace(key), value)
+	u.Path = strings.TrimSuffix(strings.TrimSuffix(u.Path, "/"), "/v1/traces") + "/v1/traces"
+	header, err := headerSetting()
+	if err != nil {
+		return nil, err
 	}
-	return c, nil
+	header.Set("Content-Type", "application/x-protobuf")
+	if strings.EqualFold(setting("COMPRESSION"), "gzip") {
+		header.Set("Content-Encoding", "gzip")
+	}
+	security, err := tlsSetting()
+	if err != nil {
+		return nil, err
+	}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security, ForceAttemptHTTP2: true, TLSHandshakeTimeout: retryFor, IdleConnTimeout: time.Minute}
+	client := http.Client{Transport: transport, Timeout: timeoutSetting(), CheckRedirect: keepSpans}
+	return &collector{open: open, url: u, header: header, http: client, logger: logger}, nil
+}
+
+// keepSpans follows only redirects that send the body again. The 200 of a login page must not count as an export.
+func keepSpans(next *http.Request, earlier []*http.Request) error {
+	if next.Method != http.MethodPost || len(earlier) >= 10 {
+		return http.ErrUseLastResponse
+	}
+	return nil
 }
 
 // Start implements otlptrace.Client.
@@ -72,64 +89,109 @@ func (c *collector) Stop(context.Context) error {
 	return nil
 }
 
-// UploadTraces implements otlptrace.Client. While the collector cannot be reached or asks for patience, it tries again
-// until ctx is done. Then the spans are lost.
-func (c *collector) UploadTraces(ctx context.Context, spans []*otlp.ResourceSpans) error {
+// UploadTraces implements otlptrace.Client. After an error, spans are lost.
+func (c *collector) UploadTraces(ctx context.Context, all []*otlp.ResourceSpans) (refusal error) {
+	for _, r := range all {
+		for _, scope := range r.ScopeSpans {
+			if err := c.upload(ctx, r.Resource, scope.Spans, func(_ []*otlp.Span, why error) { refusal = why }); err != nil {
+				return err
+			}
+		}
+	}
+	return refusal
+}
+
+// upload sends spans, and halves each request that is too large. refused gets the spans of each request of which the
+// collector will never take all. An error means that a later attempt can succeed.
+func (c *collector) upload(ctx context.Context, of *resource.Resource, spans []*otlp.Span, refused func([]*otlp.Span, error)) error {
+	if len(spans) == 0 {
+		return nil
+	}
 	// On the wire, TracesData is the same as the protocol's ExportTraceServiceRequest.
-	data := &otlp.TracesData{ResourceSpans: spans}
+	scope := &otlp.ScopeSpans{Scope: &common.InstrumentationScope{Name: scopeName}, Spans: spans}
+	data := &otlp.TracesData{ResourceSpans: []*otlp.ResourceSpans{{Resource: of, ScopeSpans: []*otlp.ScopeSpans{scope}}}}
+	err, half := errTooLarge, len(spans)/2
+	if half == 0 || proto.Size(data) <= requestBytes {
+		err = c.deliver(ctx, data)
+	}
+	switch {
+	case errors.Is(err, errTooLarge) && half > 0:
+		if err := c.upload(ctx, of, spans[:half], refused); err != nil {
+			return err
+		}
+		return c.upload(ctx, of, spans[half:], refused)
+	case errors.Is(err, errRefused):
+		refused(spans, err)
+		return nil
+	}
+	return err
+}
+
+// deliver repeats one request while the collector cannot be reached or asks for patience.
+func (c *collector) deliver(ctx context.Context, data *otlp.TracesData) error {
+	body, err := c.encode(data)
+	if err != nil {
+		return errors.Join(errRefused, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(retryFor, c.http.Timeout))
+	defer cancel()
+	defer context.AfterFunc(c.open, cancel)()
+	err = errors.New("the time of its Retry-After has not come")
+	for pause := time.Duration(0); !errors.Is(err, errRefused); pause = min(max(2*pause, firstPause), longestPause) {
+		asked := time.Until(time.UnixMilli(c.busyUntil.Load()))
+		if sleep.For(ctx, max(asked, pause+rand.N(pause/2+1))) != nil {
+			break
+		}
+		if err = c.send(ctx, body); err == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("the collector at %s: %w", c.url.Host, err)
+}
+
+func (c *collector) encode(data *otlp.TracesData) ([]byte, error) {
 	body, err := proto.Marshal(data)
 	if err != nil {
 		makeValidUTF8(data.ProtoReflect())
-		if body, err = proto.Marshal(data); err != nil {
-			return err
-		}
+		body, err = proto.Marshal(data)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(c.open, cancel)()
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		again, asked, err := c.send(ctx, body)
-		if !again || sleep.For(ctx, max(asked, pause+rand.N(pause/2))) != nil {
-			return err
-		}
+	if err != nil || c.header.Get("Content-Encoding") != "gzip" {
+		return body, err
 	}
+	var zipped bytes.Buffer
+	w := gzip.NewWriter(&zipped)
+	_, err = w.Write(body)
+	err = errors.Join(err, w.Close())
+	return zipped.Bytes(), err
 }
 
-// send makes one request. again says that a later attempt can succeed, and asked how long the collector wants to be left
-// alone. The OTLP specification lists these statuses under "Retryable Response Codes".
-func (c *collector) send(ctx context.Context, body []byte) (again bool, asked time.Duration, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
+// send makes one attempt.
+func (c *collector) send(ctx context.Context, body []byte) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url.String(), bytes.NewReader(body))
 	if err != nil {
-		return false, 0, err
+		return withoutURL(err)
 	}
 	req.Header = c.header.Clone()
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return true, 0, err
+		return withoutURL(err)
 	}
-	resp.Body.Close()
-	if resp.StatusCode/100 == 2 {
-		return false, 0, nil
+	defer resp.Body.Close()
+	warning, err := readAnswer(resp)
+	if warning != "" {
+		c.logger.Warn("the collector has accepted spans with a warning", "warning", warning)
 	}
-	switch resp.StatusCode {
-	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		again = true
+	if err != nil && !errors.Is(err, errRefused) {
+		c.busyUntil.Store(time.Now().Add(min(retryAfter(resp.Header.Get("Retry-After")), keepFor)).UnixMilli())
 	}
-	if !again {
-		return false, 0, fmt.Errorf("the collector at %s answers %s: %w", c.url, resp.Status, errRefused)
-	}
-	return true, retryAfter(resp.Header.Get("Retry-After")), fmt.Errorf("the collector at %s answers %s", c.url, resp.Status)
+	return err
 }
 
-// retryAfter reads the header Retry-After, which has seconds or a date. It returns 0 for anything else.
-func retryAfter(value string) time.Duration {
-	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
-		return time.Duration(seconds) * time.Second
+func withoutURL(err error) error {
+	if with, ok := errors.AsType[*url.Error](err); ok {
+		return with.Err
 	}
-	if at, err := http.ParseTime(value); err == nil {
-		return time.Until(at)
-	}
-	return 0
+	return err
 }
 
 // makeValidUTF8 replaces invalid bytes in all strings of a message. Paths, errors and environment variables can have

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	common "go.opentelemetry.io/proto/otlp/common/v1"
+	"go.opentelemetry.io/otel/sdk/trace"
 	resource "go.opentelemetry.io/proto/otlp/resource/v1"
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
@@ -39,11 +41,8 @@ type Runs struct {
 const (
 	exportEvery = 250 * time.Millisecond
 	// keepFor is how long a run waits for the collector. It waits in the stream of changes, so that costs no memory.
-	keepFor = 10 * time.Minute
-	// tryFor limits the attempts to send one request, until the exporter looks again whether this node leads.
-	tryFor       = 15 * time.Second
-	pageChanges  = 2000
-	requestBytes = 1 << 20 // collectors often accept 4 MiB
+	keepFor     = 10 * time.Minute
+	pageChanges = 2000
 )
 
 // exporter follows the stream of changes on the leader, and sends the spans of each run that has ended. No write waits for it.
@@ -71,14 +70,14 @@ const (
 func (t *Tracer) newExporter(runs Runs) (*exporter, error) {
 	var service []runtrace.Attribute
 	for _, a := range t.resource.Attributes() {
-		service = append(service, runtrace.Attribute{Key: string(a.Key), Value: a.Value.Emit()})
+		service = append(service, runtrace.Attribute{Key: string(a.Key), Value: a.Value.String()})
 	}
 	e := &exporter{
-		Runs: runs, reader: runReader{runs.State, runs.Texts, map[event.RunID]*caller{}}, place: &t.place, to: t.collector,
+		Runs: runs, reader: runReader{runs.State, runs.Texts, t.sampler, trace.NewSpanLimits().AttributeValueLengthLimit, map[event.RunID]*caller{}}, place: &t.place, to: t.collector,
 		resource: &resource.Resource{Attributes: encodeAttributes(service)}, share: t.shareExported, logger: t.logger,
 		exported: prometheus.NewCounter(prometheus.CounterOpts{Name: "runlog_traces_exported_runs_total", Help: "Runs whose spans the collector has accepted."}),
 		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "runlog_traces_dropped_runs_total", Help: "Runs that were not exported: late after ten minutes, refused by the collector, or unreadable because they were deleted.",
+			Name: "runlog_traces_dropped_runs_total", Help: "Runs that were not exported: late after ten minutes, refused if the collector has rejected spans of their request, or unreadable because they were deleted.",
 		}, []string{"reason"}),
 		behind: prometheus.NewGauge(prometheus.GaugeOpts{Name: "runlog_traces_behind_seconds", Help: "How long ago the runs have ended that the leader tries to export."}),
 	}
@@ -139,8 +138,8 @@ func (e *exporter) exportUntil(ctx context.Context, until event.Offset) error {
 // exportSome exports the first of the changes, until a request is full. After an error, the place is before the runs that
 // were not sent.
 func (e *exporter) exportSome(ctx context.Context, from event.Offset, changes []event.Change) error {
-	var spans []*otlp.Span
-	var runs, unreadable, size int
+	var runs [][]*otlp.Span
+	var unreadable, size int
 	now := e.State.Clock().Now
 	e.behind.Set(float64(now-changes[0].Time) / 1000)
 	for i := 0; i < len(changes) && size < requestBytes; i, from = i+1, from+1 {
@@ -154,18 +153,11 @@ func (e *exporter) exportSome(ctx context.Context, from event.Offset, changes []
 			if err != nil {
 				unreadable++
 			} else if some != nil {
-				spans, runs, size = append(spans, some...), runs+1, size+sizeOf(some...)
+				runs, size = append(runs, some), size+proto.Size(&otlp.ScopeSpans{Spans: some})
 			}
 		}
 	}
-	err := errors.Join(ctx.Err(), e.send(ctx, spans))
-	switch {
-	case err == nil:
-		e.exported.Add(float64(runs))
-	case errors.Is(err, errRefused) && ctx.Err() == nil:
-		e.dropped.WithLabelValues(droppedRefused).Add(float64(runs))
-		e.logger.Warn("runs were not exported", "runs", runs, "error", err)
-	default:
+	if err := errors.Join(ctx.Err(), e.send(ctx, runs)); err != nil {
 		return err
 	}
 	e.dropped.WithLabelValues(droppedUnreadable).Add(float64(unreadable))
@@ -178,31 +170,30 @@ func (e *exporter) advance(to event.Offset) {
 	e.share(to)
 }
 
-// send sends spans, in several requests if one run has many.
-func (e *exporter) send(ctx context.Context, spans []*otlp.Span) error {
-	for len(spans) > 0 {
-		n := 0
-		for size := 0; n < len(spans) && size < 2*requestBytes; n++ {
-			size += sizeOf(spans[n])
+// send sends the spans of runs, and counts the runs. OTLP does not say which spans of a request were rejected, so all runs of
+// that request count as refused.
+func (e *exporter) send(ctx context.Context, runs [][]*otlp.Span) error {
+	var refusal error
+	lost := map[*otlp.Span]bool{}
+	err := e.to.upload(ctx, e.resource, slices.Concat(runs...), func(spans []*otlp.Span, why error) {
+		refusal = why
+		for _, s := range spans {
+			lost[s] = true
 		}
-		scope := &otlp.ScopeSpans{Scope: &common.InstrumentationScope{Name: scopeName}, Spans: spans[:n]}
-		limited, cancel := context.WithTimeout(ctx, tryFor)
-		err := e.to.UploadTraces(limited, []*otlp.ResourceSpans{{Resource: e.resource, ScopeSpans: []*otlp.ScopeSpans{scope}}})
-		if cancel(); err != nil {
-			return err
-		}
-		spans = spans[n:]
+	})
+	if err != nil {
+		return err
 	}
+	refused := 0
+	for _, spans := range runs {
+		if slices.ContainsFunc(spans, func(s *otlp.Span) bool { return lost[s] }) {
+			refused++
+		}
+	}
+	if refused > 0 {
+		e.logger.Warn("runs were not exported", "runs", refused, "error", refusal)
+	}
+	e.exported.Add(float64(len(runs) - refused))
+	e.dropped.WithLabelValues(droppedRefused).Add(float64(refused))
 	return nil
-}
-
-// sizeOf estimates the bytes of spans in a request.
-func sizeOf(spans ...*otlp.Span) (size int) {
-	for _, s := range spans {
-		size += 100 + len(s.Name) + len(s.Status.GetMessage()) + 100*len(s.Events)
-		for _, a := range s.Attributes {
-			size += 16 + len(a.Key) + len(a.Value.GetStringValue())
-		}
-	}
-	return size
 }

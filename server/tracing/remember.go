@@ -22,18 +22,18 @@ type heads interface {
 }
 
 // parentOf returns the span below which a run belongs. Schedules and Apply create runs that remember nothing.
-func parentOf(ctx context.Context, runs heads, run *event.Run) traceparent.Parent {
+func (s sampler) parentOf(ctx context.Context, runs heads, run *event.Run) traceparent.Parent {
 	if p, ok := traceparent.In(run.Metadata); ok {
 		return p
 	}
-	if p, ok := belowCaller(ctx, runs, run.CallerRunID); ok {
+	if p, ok := s.belowCaller(ctx, runs, run.CallerRunID); ok {
 		return p
 	}
-	return traceparent.Root(string(cmp.Or(run.FirstRunID, run.RunID)))
+	return s.root(ctx, cmp.Or(run.FirstRunID, run.RunID))
 }
 
 // belowCaller returns the span of a run that has called another one.
-func belowCaller(ctx context.Context, runs heads, id event.RunID) (traceparent.Parent, bool) {
+func (s sampler) belowCaller(ctx context.Context, runs heads, id event.RunID) (traceparent.Parent, bool) {
 	if id == "" {
 		return traceparent.Parent{}, false
 	}
@@ -41,7 +41,7 @@ func belowCaller(ctx context.Context, runs heads, id event.RunID) (traceparent.P
 	if err != nil {
 		return traceparent.Parent{}, false
 	}
-	return parentOf(ctx, runs, &caller).Below(traceparent.OfRun(string(id))), true
+	return s.parentOf(ctx, runs, &caller).Below(traceparent.OfRun(string(id))), true
 }
 
 // withParent returns metadata that has p. The other members keep their bytes. Metadata without room for it stays as it is.
@@ -72,7 +72,8 @@ func withSender(ctx context.Context) context.Context {
 // rememberingLog gives each new run its place in a trace.
 type rememberingLog struct {
 	gateway.Log
-	runs gateway.Reader
+	runs    gateway.Reader
+	sampler sampler
 }
 
 // Propose implements gateway.Log.
@@ -91,12 +92,12 @@ func (l rememberingLog) Propose(ctx context.Context, cmd event.Command) (event.R
 // parentFor chooses the parent of a new run. A child stays in the trace of its caller, also after a question. Other runs
 // belong to their request. If that has no trace, an answer continues the one of its question.
 func (l rememberingLog) parentFor(ctx context.Context, c *event.CreateRun) traceparent.Parent {
-	if p, ok := belowCaller(ctx, l.runs, c.Caller); ok {
+	if p, ok := l.sampler.belowCaller(ctx, l.runs, c.Caller); ok {
 		return p
 	}
 	sender, traced := ctx.Value(senderKey{}).(traceparent.Parent)
 	if asker := l.asker(ctx, c); asker != nil && (asker.CallerRunID != "" || !traced) {
-		return parentOf(ctx, l.runs, asker)
+		return l.sampler.parentOf(ctx, l.runs, asker)
 	}
 	if traced {
 		return sender
@@ -104,7 +105,7 @@ func (l rememberingLog) parentFor(ctx context.Context, c *event.CreateRun) trace
 	if given, ok := traceparent.In(c.Metadata); ok {
 		return given
 	}
-	return traceparent.Root(string(c.Run))
+	return l.sampler.root(ctx, c.Run)
 }
 
 // asker returns the run whose question a new run answers. After an error it is nil, because a trace must not fail a request.
@@ -133,13 +134,16 @@ func (l rememberingLog) rememberLater(ctx context.Context, id event.RunID, index
 }
 
 // rememberingReader tells claims the place of the runs that hosts did not create through this API.
-type rememberingReader struct{ gateway.Reader }
+type rememberingReader struct {
+	gateway.Reader
+	sampler sampler
+}
 
 // RunHead implements gateway.Reader.
 func (r rememberingReader) RunHead(ctx context.Context, id event.RunID) (event.Run, error) {
 	run, err := r.Reader.RunHead(ctx, id)
 	if err == nil && !run.Ended && (run.ScheduledAt != 0 || run.DeferOn != 0) {
-		run.Metadata = withParent(run.Metadata, parentOf(ctx, r.Reader, &run))
+		run.Metadata = withParent(run.Metadata, r.sampler.parentOf(ctx, r.Reader, &run))
 	}
 	return run, err
 }

@@ -25,6 +25,8 @@ const maxCallers = 256
 type runReader struct {
 	state   State
 	texts   bool
+	sampler sampler
+	longest int // the most characters of an attribute. Negative: no limit
 	callers map[event.RunID]*caller
 }
 
@@ -40,8 +42,8 @@ func (r *runReader) spans(ctx context.Context, id event.RunID) ([]*otlp.Span, er
 	if err != nil {
 		return nil, err
 	}
-	parent := parentOf(ctx, r.state, &run)
-	if !parent.Sampled {
+	parent := r.sampler.parentOf(ctx, r.state, &run)
+	if !r.sampler.samples(ctx, parent) {
 		return nil, nil
 	}
 	b := runtrace.New(run, r.texts)
@@ -57,10 +59,25 @@ func (r *runReader) spans(ctx context.Context, id event.RunID) ([]*otlp.Span, er
 	}
 	spans := encodeSpans(parent.Trace, b.Spans(parent.Span), r.state.Clock())
 	for _, e := range earlier {
-		trace, span := parentOf(ctx, r.state, &e).Trace, traceparent.OfRun(string(e.RunID))
+		trace, span := r.sampler.parentOf(ctx, r.state, &e).Trace, traceparent.OfRun(string(e.RunID))
 		spans[0].Links = append(spans[0].Links, &otlp.Span_Link{TraceId: trace[:], SpanId: span[:]})
 	}
+	if r.longest >= 0 {
+		shorten(spans, r.longest)
+	}
 	return spans, nil
+}
+
+// shorten cuts the texts of attributes to a number of characters.
+func shorten(spans []*otlp.Span, longest int) {
+	for _, s := range spans {
+		for _, a := range s.Attributes {
+			if text, ok := a.Value.Value.(*common.AnyValue_StringValue); ok && len(text.StringValue) > longest {
+				characters := []rune(text.StringValue)
+				text.StringValue = string(characters[:min(longest, len(characters))])
+			}
+		}
+	}
 }
 
 func (r *runReader) each(ctx context.Context, id event.RunID, f func(event.Record)) error {

@@ -293,3 +293,37 @@ func TestRestartAndRefusal(t *testing.T) {
 	s.write("n1", "refused", "")
 	await.Until(t, "a dropped run", counts(`runlog_traces_dropped_runs_total{reason="refused"}`))
 }
+
+// TestSamplerDecidesForWholeTraces: a run without a parent asks the sampler, and its host and its child learn the decision.
+func TestSamplerDecidesForWholeTraces(t *testing.T) {
+	t.Setenv("OTEL_TRACES_SAMPLER", "parentbased_always_off")
+	t.Setenv("OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT", "7")
+	s := newStage(t, testcluster.StartOne, "n1")
+	s.serve("child", func(ctx context.Context, _ event.Run) error {
+		if strings.HasSuffix(currentSpan(ctx), "-01") {
+			t.Error("the host of the child records its spans")
+		}
+		return nil
+	})
+	err := steps.Run(t.Context(), must(s.client.Start(t.Context(), client.NewRun{RunID: "root", Holder: "a", LeaseMs: 60_000})), func(ctx context.Context) error {
+		_, err := steps.Call[any](ctx, "ask", steps.Child{Agent: "child"})
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.write("n1", "appended", "")
+	s.write("n1", "sampled-and-cut", request)
+	s.run("sampled")
+	if got := s.having("runlog.kind", "run"); len(got) != 1 {
+		t.Errorf("the exported runs are %v", got)
+	}
+}
+
+func TestDisabledByTheEnvironment(t *testing.T) {
+	t.Setenv("OTEL_SDK_DISABLED", "TRUE")
+	s := newStage(t, testcluster.StartOne, "n1")
+	if strings.Contains(s.send("n1", "GET", "/metrics", "", ""), "runlog_traces_") {
+		t.Error("the node exports runs")
+	}
+}

@@ -33,6 +33,7 @@ type Tracer struct {
 	giveUp  func() // ends the attempts to reach the collector
 
 	resource  *resource.Resource
+	sampler   sampler
 	collector *collector
 	logger    *slog.Logger
 	place     place
@@ -50,7 +51,7 @@ var header = propagation.TraceContext{}
 func Start(ctx context.Context, collectorURL, nodeID, version string, logger *slog.Logger) (*Tracer, error) {
 	open, giveUp := context.WithCancel(context.Background())
 	var exporter *otlptrace.Exporter
-	client, err := newCollector(open, collectorURL)
+	client, err := newCollector(open, collectorURL, logger)
 	if err == nil {
 		exporter, err = otlptrace.New(ctx, client)
 	}
@@ -74,7 +75,7 @@ func newTracer(to trace.SpanProcessor, nodeID, version string) *Tracer {
 	if os.Getenv("OTEL_TRACES_SAMPLER") == "" { // the variable can also begin traces for requests without one
 		options = append(options, trace.WithSampler(trace.ParentBased(trace.NeverSample())))
 	}
-	t := &Tracer{provider: trace.NewTracerProvider(options...), shares: make(chan raftlog.Traced, 256), giveUp: func() {}, resource: node}
+	t := &Tracer{provider: trace.NewTracerProvider(options...), shares: make(chan raftlog.Traced, 256), giveUp: func() {}, resource: node, sampler: newSampler()}
 	t.spans = t.provider.Tracer(scopeName)
 	t.deliveries.spans = t.spans
 	return t

@@ -216,18 +216,18 @@ func TestRetry(t *testing.T) {
 		{answers{statuses: []int{429, 200}, retryAfter: "Sat, 01 Jan 2000 00:00:09 GMT"}, 2, 9 * time.Second, true},
 		{answers{statuses: []int{400}}, 1, 0, false},
 		{answers{statuses: []int{500}}, 1, 0, false},
-		{answers{statuses: []int{503}, retryAfter: "3600"}, 1, time.Minute, false},
+		{answers{statuses: []int{503}, retryAfter: "3600"}, 1, 25 * time.Second, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			open, cancel := context.WithTimeout(t.Context(), time.Minute)
+			open, cancel := context.WithTimeout(t.Context(), 25*time.Second)
 			defer cancel()
-			to, err := newCollector(open, "http://collector.invalid")
+			to, err := newCollector(open, "http://collector.invalid", slog.New(slog.DiscardHandler))
 			if err != nil {
 				t.Fatal(err)
 			}
 			to.http.Transport = &c.answers
 			began := time.Now()
-			err = to.UploadTraces(t.Context(), nil)
+			err = to.deliver(t.Context(), &otlp.TracesData{})
 			if (err == nil) != c.arrives || c.answers.requests != c.requests || time.Since(began) < c.least {
 				t.Errorf("%v: %d requests in %s: %v", c.statuses, c.answers.requests, time.Since(began), err)
 			}

@@ -17,7 +17,7 @@ import (
 // Wrap makes the gateway of a configuration trace its writes and the reads of written events.
 func (t *Tracer) Wrap(c *gateway.Config) {
 	if t.endExport != nil {
-		c.Log, c.Reader = rememberingLog{c.Log, c.Reader}, rememberingReader{c.Reader}
+		c.Log, c.Reader = rememberingLog{c.Log, c.Reader, t.sampler}, rememberingReader{c.Reader, t.sampler}
 	}
 	c.OnAnswer = answered
 	c.Log = tracedLog{c.Log, t}

@@ -1,0 +1,79 @@
+package tracing
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tidwall/gjson"
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+var (
+	// errRefused means that it is useless to send the same request again.
+	errRefused = errors.New("the spans are refused")
+	// errTooLarge is a refusal that smaller requests can avoid.
+	errTooLarge = fmt.Errorf("%w as too large", errRefused)
+)
+
+const maxAnswerBytes = 64 << 10
+
+// readAnswer returns no error if the collector has accepted all spans. It can still have a warning.
+func readAnswer(resp *http.Response) (warning string, err error) {
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes)) // without a body, the status decides
+	switch resp.StatusCode {
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return "", errors.New(resp.Status) // OTLP calls these retryable
+	case http.StatusRequestEntityTooLarge:
+		return "", errTooLarge
+	}
+	if resp.StatusCode/100 != 2 {
+		return "", fmt.Errorf("%s: %w", resp.Status, errRefused)
+	}
+	rejected, message := partialSuccess(resp.Header.Get("Content-Type"), body)
+	if rejected > 0 {
+		return "", fmt.Errorf("%w, %d of the request: %.500s", errRefused, rejected, message)
+	}
+	return fmt.Sprintf("%.500s", message), nil
+}
+
+// partialSuccess reads an ExportTraceServiceResponse. The package of its generated type imports gRPC.
+func partialSuccess(contentType string, body []byte) (rejected uint64, message string) {
+	if strings.HasPrefix(contentType, "application/json") {
+		partial := gjson.GetBytes(body, "partialSuccess")
+		return partial.Get("rejectedSpans").Uint(), partial.Get("errorMessage").Str
+	}
+	partial, _ := protowire.ConsumeBytes(fieldOf(body, 1, protowire.BytesType))
+	rejected, _ = protowire.ConsumeVarint(fieldOf(partial, 1, protowire.VarintType))
+	message, _ = protowire.ConsumeString(fieldOf(partial, 2, protowire.BytesType))
+	return rejected, message
+}
+
+// fieldOf returns the encoded value of a field, or nil if the message lacks it.
+func fieldOf(message []byte, number protowire.Number, kind protowire.Type) []byte {
+	for {
+		n, k, size := protowire.ConsumeField(message)
+		if size < 0 {
+			return nil
+		}
+		if n == number && k == kind {
+			return message[protowire.SizeTag(n):size]
+		}
+		message = message[size:]
+	}
+}
+
+// retryAfter reads the header Retry-After, which has seconds or a date. It returns 0 for anything else.
+func retryAfter(value string) time.Duration {
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	if at, err := http.ParseTime(value); err == nil {
+		return time.Until(at)
+	}
+	return 0
+}

@@ -1,0 +1,72 @@
+package tracing
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Disabled reports whether the standard variables of OpenTelemetry switch traces off.
+func Disabled() bool {
+	return strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true") || strings.EqualFold(os.Getenv("OTEL_TRACES_EXPORTER"), "none")
+}
+
+// setting returns a standard variable of OTLP exporters. The one for traces has priority over the one for all signals.
+func setting(name string) string {
+	return strings.TrimSpace(cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), os.Getenv("OTEL_EXPORTER_OTLP_"+name)))
+}
+
+// headerSetting reads headers as key=value,key=value, with percent-encoded values.
+func headerSetting() (http.Header, error) {
+	header := http.Header{}
+	for pair := range strings.SplitSeq(setting("HEADERS"), ",") {
+		if strings.TrimSpace(pair) == "" {
+			continue
+		}
+		key, encoded, ok := strings.Cut(pair, "=")
+		value, err := url.PathUnescape(strings.TrimSpace(encoded))
+		if !ok || err != nil {
+			return nil, errors.New("OTEL_EXPORTER_OTLP_HEADERS or OTEL_EXPORTER_OTLP_TRACES_HEADERS is not a list of key=value")
+		}
+		header.Set(strings.TrimSpace(key), value)
+	}
+	return header, nil
+}
+
+// timeoutSetting returns the limit of one request. 0 is no limit, and an invalid value counts as none given.
+func timeoutSetting() time.Duration {
+	if ms, err := strconv.ParseUint(setting("TIMEOUT"), 10, 31); err == nil {
+		return time.Duration(ms) * time.Millisecond
+	}
+	return 10 * time.Second
+}
+
+// tlsSetting reads the CA of the collector, and the certificate that this node shows to it.
+func tlsSetting() (*tls.Config, error) {
+	config := new(tls.Config)
+	if file := setting("CERTIFICATE"); file != "" {
+		pem, err := os.ReadFile(file)
+		if err != nil {
+			return nil, fmt.Errorf("the CA of the collector: %w", err)
+		}
+		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("the CA of the collector: %s has no certificate", file)
+		}
+	}
+	if file := setting("CLIENT_CERTIFICATE"); file != "" {
+		pair, err := tls.LoadX509KeyPair(file, setting("CLIENT_KEY"))
+		if err != nil {
+			return nil, fmt.Errorf("the client certificate for the collector: %w", err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return config, nil
+}

@@ -1,0 +1,32 @@
+package tracing
+
+import (
+	"context"
+
+	"go.opentelemetry.io/otel/sdk/trace"
+	api "go.opentelemetry.io/otel/trace"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/traceparent"
+)
+
+// sampler decides by OTEL_TRACES_SAMPLER which runs are exported. By default a run follows its parent, and a run without one
+// is exported. The SDK does not hand out the sampler of the environment, so this type asks a tracer whose spans go nowhere.
+type sampler struct{ tracer api.Tracer }
+
+func newSampler() sampler { return sampler{trace.NewTracerProvider().Tracer(scopeName)} }
+
+// samples reports whether the spans below p are exported. A parent without a span stands for the beginning of its trace.
+func (s sampler) samples(ctx context.Context, p traceparent.Parent) bool {
+	parent := api.NewSpanContext(api.SpanContextConfig{TraceID: p.Trace, SpanID: api.SpanID(p.Span), TraceFlags: api.TraceFlags(0).WithSampled(p.Sampled)})
+	_, span := s.tracer.Start(api.ContextWithRemoteSpanContext(ctx, parent), "")
+	defer span.End()
+	return span.SpanContext().IsSampled()
+}
+
+// root returns the place of a run that begins a trace. Its children and hosts inherit the decision.
+func (s sampler) root(ctx context.Context, id event.RunID) traceparent.Parent {
+	p := traceparent.Root(string(id))
+	p.Sampled = s.samples(ctx, traceparent.Parent{Trace: p.Trace})
+	return p
+}
