@@ -37,6 +37,8 @@ type ClusterNode struct {
 	StateHash string `json:"stateHash,omitempty"`
 	// Version names the node's build, for people. It is empty if the node did not answer.
 	Version string `json:"version,omitempty"`
+	// HoldsLevel: the node keeps the cluster at its level.
+	HoldsLevel bool `json:"holdsLevel,omitempty"`
 }
 
 // operator has the calls about the cluster itself: its nodes and its retention.

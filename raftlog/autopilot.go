@@ -92,11 +92,11 @@ func (a *autopilot) tend(ctx context.Context, caughtUp map[string]int) error {
 	return a.promote(ctx, conf, index, replies, caughtUp)
 }
 
-// raiseLevel raises the level to the highest one that all members support.
+// raiseLevel raises the level to the highest one that all members support, unless one of them holds it.
 func (a *autopilot) raiseLevel(ctx context.Context, replies []memberReply) error {
 	level := a.level
 	for _, r := range replies {
-		if r.status == nil {
+		if r.status == nil || r.status.HoldsLevel {
 			return nil
 		}
 		level = min(level, r.status.Level)

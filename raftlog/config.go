@@ -72,6 +72,9 @@ type Config struct {
 	// Level is the newest level of commands that this node supports. Tests lower it to behave like an older version.
 	// The default is event.LevelCurrent.
 	Level event.Level
+	// HoldLevel keeps the cluster at its level while this node is a member, so that all nodes can return to their earlier
+	// build. A new cluster still gets its first level.
+	HoldLevel bool
 	// WallClock returns the time. The leader believes it if most members agree. The default is time.Now; tests set wrong
 	// clocks.
 	WallClock func() time.Time

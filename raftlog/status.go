@@ -42,6 +42,8 @@ type Status struct {
 	Level event.Level `json:"level"`
 	// Version names the node's build, for people.
 	Version string `json:"version,omitempty"`
+	// HoldsLevel: the node keeps the cluster at its level.
+	HoldsLevel bool `json:"holdsLevel,omitempty"`
 	// WallTime is the clock of the node's machine, and LogTime its estimate of the log's time. Older versions send 0.
 	WallTime event.Time `json:"-"`
 	LogTime  event.Time `json:"-"`
@@ -64,6 +66,8 @@ type NodeStatus struct {
 	StateHash string `json:"stateHash,omitempty"`
 	// Version names the node's build, for people. Empty: unknown.
 	Version string `json:"version,omitempty"`
+	// HoldsLevel: the node keeps the cluster at its level.
+	HoldsLevel bool `json:"holdsLevel,omitempty"`
 }
 
 // RoleUnreachable is the role of a node that did not answer.
@@ -88,7 +92,7 @@ func (n *Node) Status() Status {
 	s := Status{
 		NodeID: n.cfg.NodeID, ClusterID: n.state.ClusterID(), HTTP: n.cfg.HTTPAddr, LeaderID: string(leader),
 		Term: n.raft.CurrentTerm(), Commit: n.raft.CommitIndex(), LastIndex: n.raft.LastIndex(), Applied: n.state.Applied(),
-		DirID: n.identity.DirID, Level: n.cfg.Level, Version: n.cfg.Version, Disk: n.cfg.disk().Level,
+		DirID: n.identity.DirID, Level: n.cfg.Level, HoldsLevel: n.cfg.HoldLevel, Version: n.cfg.Version, Disk: n.cfg.disk().Level,
 		LogTime: n.state.Clock().Now, WallTime: event.Time(n.cfg.WallClock().UnixMilli()),
 	}
 	switch n.raft.State() {
@@ -151,7 +155,7 @@ func (n *Node) assemble(servers []raft.Server, replies []memberReply) ClusterSta
 		}
 		if s := replies[i].status; s != nil {
 			applied, lag := s.Applied, commit-min(commit, s.Applied)
-			ns.Role, ns.AppliedIndex, ns.Lag, ns.Version = s.Role, &applied, &lag, s.Version
+			ns.Role, ns.AppliedIndex, ns.Lag, ns.Version, ns.HoldsLevel = s.Role, &applied, &lag, s.Version, s.HoldsLevel
 			if s.HTTP != "" {
 				ns.HTTP = s.HTTP
 			}

@@ -43,7 +43,7 @@ func (c cluster) Members(ctx context.Context) (gateway.Members, error) {
 	}
 	m := gateway.Members{ClusterID: s.ClusterID, Leader: s.Leader, Level: uint64(s.Level), ComparedIndex: s.ComparedIndex}
 	for _, n := range s.Nodes {
-		member := gateway.Member{ID: n.ID, HTTP: n.HTTP, Raft: n.Raft, Role: n.Role, Voter: n.Voter, Promoting: n.Promoting, StateHash: n.StateHash, Version: n.Version}
+		member := gateway.Member{ID: n.ID, HTTP: n.HTTP, Raft: n.Raft, Role: n.Role, Voter: n.Voter, Promoting: n.Promoting, StateHash: n.StateHash, Version: n.Version, HoldsLevel: n.HoldsLevel}
 		if n.AppliedIndex != nil {
 			member.AppliedIndex = *n.AppliedIndex
 		}

@@ -61,6 +61,7 @@ type Config struct {
 	HeartbeatTimeout, ElectionTimeout, CommitTimeout time.Duration
 	ScrubInterval, MinLease                          time.Duration
 	Level                                            event.Level
+	HoldLevel                                        bool
 	WallClock                                        func() time.Time
 	Network                                          raftlog.Network
 	// These fields have the meanings and defaults of [gateway.Config].

@@ -74,7 +74,7 @@ func open(ctx context.Context, c *Config) (_ *Node, err error) {
 	if err := c.repair(ctx); err != nil {
 		return nil, err
 	}
-	if c.Traces != "" {
+	if c.Traces != "" && !tracing.Disabled() {
 		if n.tracer, err = tracing.Start(ctx, c.Traces, c.ID, c.Version, c.log); err != nil {
 			return nil, err
 		}
@@ -128,6 +128,7 @@ func (n *Node) openLog(registry *prometheus.Registry) (err error) {
 		Bootstrap:        c.Bootstrap,
 		LogStore:         c.LogStore,
 		Level:            c.Level,
+		HoldLevel:        c.HoldLevel,
 		State:            n.state,
 		HeartbeatTimeout: c.HeartbeatTimeout,
 		ElectionTimeout:  c.ElectionTimeout,
@@ -194,7 +195,7 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 // later one does not count the runs in between as dropped.
 func (n *Node) exportRuns(registry *prometheus.Registry) error {
 	file := filepath.Join(n.cfg.Dir, "exported")
-	if n.cfg.TraceRuns {
+	if n.cfg.TraceRuns && n.tracer != nil {
 		leads := subscriptions{n.state, n.raft}.Leads
 		return n.tracer.ExportRuns(tracing.Runs{State: n.state, Leads: leads, Texts: n.cfg.TraceTexts, Registerer: registry}, file)
 	}

@@ -54,6 +54,11 @@ func (c *clusterStatusCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := tw.Flush(); err != nil {
 		return err
 	}
+	for _, n := range cluster.Nodes {
+		if n.HoldsLevel {
+			fmt.Fprintf(t.Out, "%s holds the cluster at level %d. To finish an upgrade, restart it without --hold-level.\n", n.ID, cluster.Level)
+		}
+	}
 	printStates(t, &cluster)
 	return nil
 }

@@ -57,6 +57,8 @@ type Member struct {
 	// StateHash is the hash of its state at ComparedIndex, in hex. It is empty if the node did not have it.
 	StateHash string `json:"stateHash,omitempty"`
 	Version   string `json:"version,omitempty"` // of its build, for people
+	// HoldsLevel: the node keeps the cluster at its level.
+	HoldsLevel bool `json:"holdsLevel,omitempty"`
 }
 
 // getCluster is GET /v1/cluster.
