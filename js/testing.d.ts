@@ -17,7 +17,7 @@ export interface TestCluster {
 
 /**
  * Starts one real node with a free port and temporary data. It ends with this process at the latest. The program comes from
- * `RUNLOG_BINARY`, from the package `@runlog/cli`, or from the PATH. It rejects under fake timers that stand still.
+ * `RUNLOG_BINARY`, from an installed package of a release, or from the PATH. It rejects under fake timers that stand still.
  */
 export declare function testCluster(): Promise<TestCluster>;
 

@@ -106,5 +106,5 @@ describe("testCluster", { concurrency: 2 }, () => {
     await until("the end of the node", () => fetch(`${stdout.trim()}/readyz`).then(() => false, () => true));
   });
 
-  it("says how to get the program", () => assert.rejects(inProcess("await testCluster();", { RUNLOG_BINARY: "", PATH: "" }), /cannot start runlog.*@runlog\/cli/));
+  it("says how to get the program", () => assert.rejects(inProcess("await testCluster();", { RUNLOG_BINARY: "", PATH: "" }), /cannot start runlog[^@]*RUNLOG_BINARY[^@]*make build/));
 });

@@ -12,7 +12,7 @@ import { needRealTimers, watchTimers } from "./timers.js";
 /** The most that one skip can move the time: 400 days. */
 export const longestSkipMs = 400 * 86_400_000;
 
-const advice = "Install the package @runlog/cli with npm, put runlog on the PATH, or set RUNLOG_BINARY to its file.";
+const advice = "Put the runlog binary on the PATH, or set RUNLOG_BINARY to its file. `make build` in a clone of runlog writes it to bin/runlog.";
 
 /**
  * testCluster starts a temporary node. testing.d.ts describes it.

@@ -52,7 +52,7 @@ class Framework:
         return f"runlog {verb} {self.distribution} {self._version()}"
 
     def _advice(self) -> str:
-        return f"Install a version from {self.oldest} to {self.newest}, or a newer runlog-client"
+        return f"Install a version from {self.oldest} to {self.newest}, or the wheel of a newer runlog node"
 
     def _version(self) -> str:
         try:

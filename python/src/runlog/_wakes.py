@@ -22,7 +22,7 @@ def require_cryptography() -> None:
         importlib.import_module("cryptography.hazmat.primitives.asymmetric.ed25519")
     except ImportError as error:
         need = "a handler checks signatures with the package cryptography"
-        raise ImportError(f"{need}. Install it, or runlog-client[handler], for the platform of the host") from error
+        raise ImportError(f"{need}. Install it for the platform of the host") from error
 
 
 class Refusal(Exception):

@@ -235,5 +235,5 @@ async def test_a_drain_beside_silent_nodes(stage: Stage, silent: int, monkeypatc
 
 async def test_a_handler_names_the_missing_library(log: runlog.Client, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "cryptography.hazmat.primitives.asymmetric.ed25519", None)
-    with pytest.raises(ImportError, match=r"cryptography. Install it, or runlog-client\[handler\]"):
+    with pytest.raises(ImportError, match=r"cryptography. Install it for the platform"):
         log.handler(nothing, work=1)

@@ -22,7 +22,7 @@ from .._cluster._nodes import milliseconds
 from .._times import seconds_of
 
 LONGEST_SKIP = 400 * 86_400
-_HINT = "Run `pip install runlog-cli`, put runlog on the PATH, or name the program in RUNLOG_BINARY"
+_HINT = "Put runlog on the PATH, or name the program in RUNLOG_BINARY. `make build` in a clone of runlog builds it"
 
 
 class TestCluster:
@@ -102,7 +102,7 @@ class TestCluster:
 def test_cluster() -> TestCluster:
     """Starts a node with a free port. Use the result with `async with`, or await it and call `stop` later.
 
-    The program comes from RUNLOG_BINARY, from the package `runlog-cli`, or from the PATH.
+    The program comes from RUNLOG_BINARY, from an installed wheel of a release, or from the PATH.
     """
     return TestCluster()
 
