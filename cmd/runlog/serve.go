@@ -20,6 +20,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/gateway/web"
 	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/secure"
 	"github.com/runlog/runlog/server"
@@ -75,6 +76,8 @@ type serveCmd struct {
 	MinLease     time.Duration `help:"The shortest allowed lease. Less than a second is for tests." default:"1s" hidden:""`
 
 	IndexSize uint64 `help:"Size of the search index in MiB above which the node drops the words of the oldest archived runs. Searches then read these words from the archive. Default: ${default}." default:"1024" placeholder:"MIB"`
+
+	HoldLevel bool `help:"Keep the cluster at its level after an upgrade, so that you can go back. New features wait until no node has this flag."`
 
 	DiskLow  uint64 `help:"Free space in MiB below which the disk is low. If the disks of too many nodes are low, appends are rejected. Default: ${default}." default:"1024" placeholder:"MIB"`
 	DiskFull uint64 `help:"Free space in MiB below which the disk is full. The node then closes its files and waits for space. Default: ${default}." default:"512" placeholder:"MIB"`
@@ -186,12 +189,12 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 		ID: c.ID, Dir: c.Data, HTTPAddr: c.HTTP, RaftAddr: c.Raft, AdvertiseHTTP: c.AdvertiseHTTP, AdvertiseRaft: c.AdvertiseRaft,
 		MetricsAddr: c.MetricsAddr, DebugAddr: c.DebugAddr, Bootstrap: members, Join: c.Join, NonVoter: !c.Voter,
 		Security: server.Security{Transition: c.Transition, PlainHTTP: c.PlainHTTP, Insecure: c.Insecure},
-		Origins:  c.Origins, WebhookAllow: c.WebhookAllow, LogStore: c.LogStore, Level: event.Level(c.Level),
+		Origins:  c.Origins, WebhookAllow: c.WebhookAllow, LogStore: c.LogStore, Level: event.Level(c.Level), HoldLevel: c.HoldLevel,
 		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, CommitTimeout: c.CommitTimeout,
 		ScrubInterval: c.ScrubInterval, MinLease: c.MinLease, LongPoll: c.LongPoll, StreamWindow: c.StreamWindow,
 		DiskLowBytes: c.DiskLow << 20, DiskFullBytes: c.DiskFull << 20, NoRepair: !c.Repair, IndexBytes: int64(c.IndexSize << 20),
 		Archive: archive.Config{PackEvery: c.ArchivePackEvery, RoundEvery: c.ArchiveRoundEvery},
-		Version: buildVersion(), Traces: c.Traces, TraceRuns: c.TraceRuns, TraceTexts: c.TraceTexts, RaftMetrics: true, Advise: cli.Distrust, Commands: commandReference(),
+		Version: web.Version(), Traces: c.Traces, TraceRuns: c.TraceRuns, TraceTexts: c.TraceTexts, RaftMetrics: true, Advise: cli.Distrust, Commands: commandReference(),
 		WallClock: func() time.Time { return time.Now().Add(c.ClockOffset) },
 		OnAbandon: func() { time.AfterFunc(exitWithin, func() { os.Exit(exitFailed) }) },
 		VerifyState: func(ctx context.Context) (uint64, error) {
@@ -238,7 +241,7 @@ func (c *serveCmd) checkValues() error {
 		}
 	}
 	if u, err := url.Parse(c.Traces); c.Traces != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
-		return cli.UsageError(fmt.Sprintf("--traces %q is not an http:// or https:// URL", c.Traces))
+		return cli.UsageError("--traces is not an http:// or https:// URL") // the value can have a password
 	}
 	if c.TraceRuns && c.Traces == "" {
 		return cli.UsageError("--trace-runs needs --traces with the URL of a collector")

@@ -27,7 +27,8 @@ func (a API) Routes(route request.Router) {
 		return response.JSON(c, http.StatusOK, docs.OpenAPI)
 	})
 	route(http.MethodGet, "/js/client.tgz", access.Nothing, getScriptPackage)
-	route(http.MethodGet, wheelPath, access.Nothing, getWheel)
+	route(http.MethodGet, "/python/", access.Nothing, getWheelIndex)
+	route(http.MethodGet, "/python/:file", access.Nothing, getWheel)
 	route(http.MethodGet, "/ui", access.Nothing, getSite)
 	route(http.MethodGet, "/ui/*path", access.Nothing, getSite)
 	route(http.MethodGet, "/docs", access.Nothing, func(c *gin.Context) error {
@@ -44,6 +45,6 @@ func getLinks(c *gin.Context) error {
 		`"transcript":"/v1/runs/{runId}/transcript","tools":"/v1/runs/{runId}/tools","state":"/v1/runs/{runId}/state",`+
 		`"lease":"/v1/runs/{runId}/lease","lock":"/v1/locks/{name}","stream":"/v1/stream/{name}",`+
 		`"threads":"/v1/threads","thread":"/v1/threads/{threadId}","search":"/v1/search","stats":"/v1/stats","changes":"/v1/changes","cluster":"/v1/cluster","backup":"/v1/backup",`+
-		`"page":"/ui","docs":"/docs","openapi":"/openapi.json","javascript":"/js/client.tgz","python":"`+wheelPath+`",`+
+		`"page":"/ui","docs":"/docs","openapi":"/openapi.json","javascript":"/js/client.tgz","python":"/python/`+currentWheel().name+`",`+
 		`"healthz":"/healthz","readyz":"/readyz","metrics":"/metrics"}}`))
 }

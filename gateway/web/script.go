@@ -4,37 +4,31 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"crypto/sha256"
-	"encoding/hex"
 	"io/fs"
-	"net/http"
+	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/gin-gonic/gin"
+	"github.com/tidwall/gjson"
 
+	"github.com/runlog/runlog/internal/version"
 	"github.com/runlog/runlog/js"
 )
 
 // getScriptPackage is GET /js/client.tgz: the JavaScript package of this node's version, in the format that npm
 // installs.
-func getScriptPackage(c *gin.Context) error {
-	b, err := scriptPackage()
-	if err != nil {
-		return err
-	}
-	sum := sha256.Sum256(b)
-	h := c.Writer.Header()
-	h.Set("Content-Type", "application/gzip")
-	h.Set("Cache-Control", "no-cache") // an upgraded node has another package
-	h.Set("ETag", `"`+hex.EncodeToString(sum[:16])+`"`)
-	http.ServeContent(c.Writer, c.Request, "", time.Time{}, bytes.NewReader(b))
-	return nil
-}
+func getScriptPackage(c *gin.Context) error { return scriptPackage().serve(c) }
 
-// scriptPackage returns the package as a tar archive. All nodes of one version return the same bytes, because npm
+var scriptPackage = sync.OnceValue(func() packageFile {
+	v := version.NPM(Version())
+	return packageFile{"runlog-client-" + v + ".tgz", "application/gzip", sync.OnceValues(func() ([]byte, error) { return packScripts(v) })}
+})
+
+// packScripts returns the package as a tar archive. All nodes of one version return the same bytes, because npm
 // remembers their hash. So all files have the same date.
-var scriptPackage = sync.OnceValues(func() ([]byte, error) {
+func packScripts(version string) ([]byte, error) {
 	var b bytes.Buffer
 	zipped, _ := gzip.NewWriterLevel(&b, gzip.BestCompression) // only a wrong level is an error
 	archive := tar.NewWriter(zipped)
@@ -45,6 +39,10 @@ var scriptPackage = sync.OnceValues(func() ([]byte, error) {
 		content, err := js.Package.ReadFile(path)
 		if err != nil {
 			return err
+		}
+		if path == "package.json" {
+			old := gjson.GetBytes(content, "version")
+			content = slices.Replace(content, old.Index, old.Index+len(old.Raw), []byte(strconv.Quote(version))...)
 		}
 		if err := archive.WriteHeader(&tar.Header{Name: "package/" + path, Mode: 0o644, Size: int64(len(content)), ModTime: scriptDate}); err != nil {
 			return err
@@ -60,7 +58,7 @@ var scriptPackage = sync.OnceValues(func() ([]byte, error) {
 	}
 	err = zipped.Close()
 	return b.Bytes(), err
-})
+}
 
 // scriptDate is the date of all files in packages that npm makes.
 var scriptDate = time.Date(1985, time.October, 26, 8, 15, 0, 0, time.UTC)

@@ -5,27 +5,24 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"fmt"
 	"io/fs"
 	"net/http"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/gin-gonic/gin"
 
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/version"
 	"github.com/runlog/runlog/python"
 )
 
 // These values repeat python/pyproject.toml. A test of the Python package compares them with what its build makes.
 const (
-	wheelVersion  = "1.0.0"
-	wheelPath     = "/python/runlog_client-" + wheelVersion + "-py3-none-any.whl"
-	wheelInfo     = "runlog_client-" + wheelVersion + ".dist-info/"
 	wheelMetadata = `Metadata-Version: 2.4
 Name: runlog-client
-Version: ` + wheelVersion + `
+Version: %s
 Summary: Record the runs of AI agents in runlog, follow them live, and continue them after a crash.
 License-Expression: Apache-2.0
 License-File: LICENSE
@@ -44,24 +41,41 @@ Description-Content-Type: text/markdown
 	wheelFormat = "Wheel-Version: 1.0\nGenerator: runlog\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 )
 
-// getWheel serves the Python package of this node's version, in the format that pip installs.
-func getWheel(c *gin.Context) error {
-	b, err := wheel()
-	if err != nil {
-		return err
-	}
-	sum := sha256.Sum256(b)
-	h := c.Writer.Header()
-	h.Set("Content-Type", "application/zip")
-	h.Set("Cache-Control", "no-cache") // an upgraded node has another package
-	h.Set("ETag", `"`+hex.EncodeToString(sum[:16])+`"`)
-	http.ServeContent(c.Writer, c.Request, "", time.Time{}, bytes.NewReader(b))
+var (
+	currentWheel = sync.OnceValue(func() packageFile { return wheelOf(version.Python(Version())) })
+	// firstWheel has the current code at the URL that early guides named. pip wants the version of the URL in the wheel.
+	firstWheel = wheelOf("1.0.0")
+)
+
+func wheelOf(version string) packageFile {
+	return packageFile{"runlog_client-" + version + "-py3-none-any.whl", "application/zip", sync.OnceValues(func() ([]byte, error) { return packWheel(version) })}
+}
+
+// wheelInfo returns the folder with the files that describe a wheel.
+func wheelInfo(version string) string { return "runlog_client-" + version + ".dist-info/" }
+
+// getWheelIndex is GET /python/: a link to the current wheel, for people and for pip's --find-links.
+func getWheelIndex(c *gin.Context) error {
+	const page = "<!DOCTYPE html>\n<title>runlog for Python</title>\n<a href=\"%[1]s\">%[1]s</a>\n"
+	c.Header("Cache-Control", "no-cache")
+	c.Data(http.StatusOK, "text/html; charset=utf-8", fmt.Appendf(nil, page, currentWheel().name))
 	return nil
 }
 
-// wheel returns the package in the binary distribution format of Python. All nodes of one version return the same
+// getWheel serves the Python package of this node's version, in the format that pip installs.
+func getWheel(c *gin.Context) error {
+	switch c.Param("file") {
+	case "client.whl", currentWheel().name:
+		return currentWheel().serve(c)
+	case firstWheel.name:
+		return firstWheel.serve(c)
+	}
+	return response.ErrNoRoute
+}
+
+// packWheel returns the package in the binary distribution format of Python. All nodes of one version return the same
 // bytes, because lock files remember their hash.
-var wheel = sync.OnceValues(func() ([]byte, error) {
+func packWheel(version string) ([]byte, error) {
 	var b bytes.Buffer
 	w := wheelWriter{archive: zip.NewWriter(&b)}
 	err := fs.WalkDir(python.Package, "src", func(path string, entry fs.DirEntry, err error) error {
@@ -81,9 +95,9 @@ var wheel = sync.OnceValues(func() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = w.finish(append([]byte(wheelMetadata), readme...))
+	err = w.finish(wheelInfo(version), append(fmt.Appendf(nil, wheelMetadata, version), readme...))
 	return b.Bytes(), err
-})
+}
 
 // wheelWriter writes the files of a wheel, and lists them with their hashes in its RECORD.
 type wheelWriter struct {
@@ -105,21 +119,21 @@ func (w *wheelWriter) add(name string, content []byte) error {
 }
 
 // finish writes the files that describe the wheel, and ends the archive.
-func (w *wheelWriter) finish(metadata []byte) error {
+func (w *wheelWriter) finish(info string, metadata []byte) error {
 	license, err := python.Package.ReadFile("LICENSE")
 	if err != nil {
 		return err
 	}
-	if err := w.add(wheelInfo+"licenses/LICENSE", license); err != nil {
+	if err := w.add(info+"licenses/LICENSE", license); err != nil {
 		return err
 	}
-	if err := w.add(wheelInfo+"METADATA", metadata); err != nil {
+	if err := w.add(info+"METADATA", metadata); err != nil {
 		return err
 	}
-	if err := w.add(wheelInfo+"WHEEL", []byte(wheelFormat)); err != nil {
+	if err := w.add(info+"WHEEL", []byte(wheelFormat)); err != nil {
 		return err
 	}
-	if err := w.add(wheelInfo+"RECORD", fmt.Appendf(nil, "%s%sRECORD,,\n", w.record, wheelInfo)); err != nil {
+	if err := w.add(info+"RECORD", fmt.Appendf(nil, "%s%sRECORD,,\n", w.record, info)); err != nil {
 		return err
 	}
 	return w.archive.Close()

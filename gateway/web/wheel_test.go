@@ -15,7 +15,7 @@ import (
 // The wheel has every module of the source folder, and its RECORD lists each file with the right hash.
 func TestWheel(t *testing.T) {
 	t.Parallel()
-	b, err := wheel()
+	b, err := packWheel("1.2.3")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestWheel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	record, err := fs.ReadFile(archive, wheelInfo+"RECORD")
+	record, err := fs.ReadFile(archive, wheelInfo("1.2.3")+"RECORD")
 	if err != nil {
 		t.Fatal(err)
 	}

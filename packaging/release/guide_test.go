@@ -23,7 +23,8 @@ echo {} >package.json
 
 (
 	PATH=$system
-	npm install --silent --no-audit --no-fund --ignore-scripts --save-dev "$DIST"/runlog-client-*.tgz "$DIST"/runlog-cli-*.tgz vitest@4.1.12 vite@7.3.1
+	npm install --silent --no-audit --no-fund --ignore-scripts --save-dev "$DIST"/runlog-client-*.tgz vitest@4.1.12 vite@7.3.1
+	npm install --silent --no-audit --no-fund --ignore-scripts --save-optional "$DIST"/runlog-cli-*.tgz
 	node_modules/.bin/runlog version
 	node --test bakery.test.mjs
 	sed 's/"node:test"/"vitest"/' bakery.test.mjs >other.test.mjs

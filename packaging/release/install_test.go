@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,25 +11,31 @@ import (
 	"time"
 )
 
-func TestVersions(t *testing.T) {
-	for version, want := range map[string][2]string{
-		"v1.2.3":                             {"1.2.3", "1.2.3"},
-		"v1.2.3-rc.1":                        {"1.2.3-rc.1", "1.2.3rc1"},
-		"v1.2.3-beta2":                       {"1.2.3-beta2", "1.2.3b2"},
-		"v0.0.0-20260102030405-0123456789ab": {"0.0.0-20260102030405-0123456789ab", "0.0.0.dev20260102030405+g0123456789ab"},
-		"Nightly_7":                          {"0.0.0-Nightly-7", "0.0.0.dev0+nightly.7"},
-	} {
-		if got := [2]string{semantic(version), pythonVersion(version)}; got != want {
-			t.Errorf("%s: %q, want %q", version, got, want)
+// TestLockFileOfAnotherPlatform: with the command of the guide, each platform gets its own binary from one lock file.
+func TestLockFileOfAnotherPlatform(t *testing.T) {
+	r := release{Out: t.TempDir(), npmVersion: "1.2.3", Time: time.Unix(1e9, 0).UTC()}
+	for _, p := range platforms {
+		if err := errors.Join(r.npmLauncher(nil), r.npmBinary(p, []byte(p.String()+"\n"), nil, nil)); err != nil {
+			t.Fatal(err)
 		}
+	}
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", `echo {} >package.json
+		flags="--offline --loglevel=error --no-audit --no-fund --cache cache"
+		npm install $flags --os darwin --cpu arm64 --save-optional ./runlog-cli-*.tgz >/dev/null
+		cat node_modules/@runlog/*/bin/runlog
+		npm ci $flags --os linux --cpu x64 >/dev/null
+		cat node_modules/@runlog/*/bin/runlog`)
+	cmd.Dir = r.Out
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "darwin/arm64\nlinux/amd64\n" {
+		t.Errorf("%v\n%s", err, out)
 	}
 }
 
 // TestInstall: npm and pip install the packages without a network. The command and the functions then lead to the binary.
 func TestInstall(t *testing.T) {
-	r := release{Out: t.TempDir(), Version: "v1.2.3-rc.1", Time: time.Unix(1e9, 0).UTC()}
+	r := release{Source: filepath.Join("..", ".."), Out: t.TempDir(), Version: "v1.2.3-rc.1", Time: time.Unix(1e9, 0).UTC()}
 	p, binary := platform{runtime.GOOS, runtime.GOARCH}, []byte("#!/bin/sh\necho \"got $*\"; exit 3\n")
-	for _, err := range []error{r.npmLauncher(nil), r.npmBinary(p, binary, nil, nil), r.wheel(p, binary, nil, nil)} {
+	for _, err := range []error{r.askVersions(t.Context()), r.npmLauncher(nil), r.npmBinary(p, binary, nil, nil), r.wheel(p, binary, nil, nil)} {
 		if err != nil {
 			t.Fatal(err)
 		}

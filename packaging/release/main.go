@@ -41,6 +41,8 @@ type release struct {
 	Out     string // the folder for the files
 	Version string // for example v1.2.0
 	Time    time.Time
+
+	npmVersion, pythonVersion string // set by askVersions
 }
 
 func main() {
@@ -75,13 +77,13 @@ func main() {
 	}
 }
 
-// identify sets the version and the time from the commit, unless the version is given and there is no repository.
+// identify sets the time from the commit. Without a given version, it checks that a commit has all of the source.
 func (r *release) identify(ctx context.Context) error {
 	git := func(args ...string) (string, error) {
 		out, err := exec.CommandContext(ctx, "git", append([]string{"-C", r.Source}, args...)...).Output()
 		return strings.TrimSpace(string(out)), err
 	}
-	commit, err := git("show", "-s", "--format=%ct %H", "HEAD")
+	seconds, err := git("show", "-s", "--format=%ct", "HEAD")
 	if err != nil {
 		if r.Version == "" {
 			return errors.New("this is not a git repository: set the version, for example make release VERSION=v1.2.0")
@@ -89,7 +91,6 @@ func (r *release) identify(ctx context.Context) error {
 		r.Time = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) // any fixed time
 		return nil
 	}
-	seconds, hash, _ := strings.Cut(commit, " ")
 	unix, err := strconv.ParseInt(seconds, 10, 64)
 	if err != nil {
 		return fmt.Errorf("time of the commit: %w", err)
@@ -97,10 +98,6 @@ func (r *release) identify(ctx context.Context) error {
 	r.Time = time.Unix(unix, 0).UTC()
 	if r.Version != "" {
 		return nil
-	}
-	if r.Version, err = git("describe", "--tags", "--exact-match", "HEAD"); err != nil {
-		// The same form as Go's versions of untagged commits.
-		r.Version = "v0.0.0-" + r.Time.Format("20060102150405") + "-" + hash[:12]
 	}
 	changes, err := git("status", "--porcelain")
 	if err == nil && changes != "" {
@@ -112,6 +109,9 @@ func (r *release) identify(ctx context.Context) error {
 // build makes the files of the chosen platforms. They are the same as in a complete release, so their notices cover
 // all platforms.
 func (r *release) build(ctx context.Context, chosen []platform) error {
+	if err := r.askVersions(ctx); err != nil {
+		return err
+	}
 	if err := os.RemoveAll(r.Out); err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (r *release) clients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := r.goTool(ctx, platform{runtime.GOOS, runtime.GOARCH}, "run", "-trimpath", "-buildvcs=false", "./cmd/packages", dir)
+	cmd := r.goTool(ctx, platform{runtime.GOOS, runtime.GOARCH}, "run", "-trimpath", "-buildvcs=false", "-ldflags="+r.stamp(), "./cmd/packages", dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("client packages: %w\n%s", err, out)
 	}
@@ -171,7 +171,7 @@ func (r *release) compile(ctx context.Context, p platform) ([]byte, error) {
 	}
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, "runlog")
-	cmd := r.goTool(ctx, p, "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w -X main.release="+r.Version, "-o", path, "./cmd/runlog")
+	cmd := r.goTool(ctx, p, "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w "+r.stamp(), "-o", path, "./cmd/runlog")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build for %s/%s: %w\n%s", p.OS, p.Arch, err, out)
 	}

@@ -30,7 +30,7 @@ func (r *release) npmBinary(p platform, binary, license, notices []byte) error {
 func (r *release) npmLauncher(license []byte) error {
 	binaries := map[string]string{}
 	for _, p := range platforms {
-		binaries[p.npmName()] = semantic(r.Version)
+		binaries[p.npmName()] = r.npmVersion
 	}
 	files := []file{{name: "index.js", mode: 0o644}, {name: "index.d.ts", mode: 0o644}, {name: "runlog.js", mode: 0o755}}
 	for i := range files {
@@ -47,7 +47,7 @@ func (r *release) npmLauncher(license []byte) error {
 
 // npm writes a package, with the file name that npm pack would give it.
 func (r *release) npm(name string, members map[string]any, files []file) error {
-	version := semantic(r.Version)
+	version := r.npmVersion
 	all := map[string]any{"name": name, "version": version, "description": binarySummary, "license": "Apache-2.0"}
 	maps.Copy(all, members)
 	manifest, err := json.MarshalIndent(all, "", "  ")

@@ -36,7 +36,7 @@ func TestSameBytes(t *testing.T) {
 	}
 	for _, name := range []string{
 		"runlog_v1.2.3_linux_amd64.tar.gz", "runlog_1.2.3_amd64.deb", "runlog-1.2.3-1.x86_64.rpm",
-		"runlog-cli-1.2.3.tgz", "runlog-cli-linux-x64-1.2.3.tgz", "runlog-client-1.0.0.tgz", "runlog_client-1.0.0-py3-none-any.whl",
+		"runlog-cli-1.2.3.tgz", "runlog-cli-linux-x64-1.2.3.tgz", "runlog-client-1.2.3.tgz", "runlog_client-1.2.3-py3-none-any.whl",
 		"runlog_cli-1.2.3-py3-none-manylinux2014_x86_64.manylinux_2_17_x86_64.musllinux_1_1_x86_64.whl",
 	} {
 		if !strings.Contains(lists[0], "  "+name+"\n") {

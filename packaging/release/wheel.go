@@ -26,7 +26,7 @@ func (r *release) wheel(p platform, binary, license, notices []byte) error {
 	if err != nil {
 		return err
 	}
-	version := pythonVersion(r.Version)
+	version := r.pythonVersion
 	name := "runlog_cli-" + version
 	info := name + ".dist-info/"
 	metadata := fmt.Appendf(nil, "Metadata-Version: 2.4\nName: runlog-cli\nVersion: %s\nSummary: %s\nLicense-Expression: Apache-2.0\n"+

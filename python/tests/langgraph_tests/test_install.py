@@ -49,6 +49,7 @@ def test_the_node_and_the_build_make_the_same_package(installed: dict[str, Path]
         modules = {path.relative_to(site): path.read_bytes() for path in site.glob("runlog/**/*.*")}
         metadata = email.message_from_string(next(site.glob("*.dist-info/METADATA")).read_text())
         del metadata["Metadata-Version"]  # it follows the version of the build tool
+        del metadata["Version"]  # a node writes its own
         return modules, sorted(metadata.items()), metadata.get_payload()
 
     assert content(installed["node"]) == content(installed["git"])

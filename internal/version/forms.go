@@ -1,0 +1,43 @@
+package version
+
+import (
+	"regexp"
+	"strings"
+)
+
+var (
+	numbered  = regexp.MustCompile(`^v?\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$`)
+	candidate = regexp.MustCompile(`^(a|b|rc)(?:lpha|eta)?\.?(\d+)$`)
+	// untagged matches an optional prerelease, and the time and hash of a later commit.
+	untagged = regexp.MustCompile(`^(?:(.+)\.)?0\.(\d+)-([0-9a-f]+)$`)
+	word     = regexp.MustCompile(`[0-9A-Za-z]+`)
+)
+
+// NPM returns a version as npm needs it. A version without three numbers becomes a prerelease of 0.0.0.
+func NPM(version string) string {
+	if numbered.MatchString(version) {
+		return strings.TrimPrefix(version, "v")
+	}
+	return "0.0.0-" + strings.Join(word.FindAllString(version, -1), "-")
+}
+
+// Python returns a version in the normal form of PEP 440. A prerelease stays one.
+func Python(version string) string {
+	public, local, _ := strings.Cut(NPM(version), "+")
+	public, pre, _ := strings.Cut(public, "-")
+	switch commit := untagged.FindStringSubmatch(pre); {
+	case pre == "":
+	case candidate.MatchString(pre):
+		public += candidate.ReplaceAllString(pre, "$1$2")
+	case commit != nil && candidate.MatchString(commit[1]):
+		public, local = public+candidate.ReplaceAllString(commit[1], "$1$2")+".post"+commit[2], "g"+commit[3]+"."+local
+	case commit != nil:
+		public, local = public+".dev"+commit[2], "g"+commit[3]+"."+local
+	default:
+		public, local = public+".dev0", pre+"."+local
+	}
+	if local == "" {
+		return public
+	}
+	return public + "+" + strings.ToLower(strings.Join(word.FindAllString(local, -1), "."))
+}
