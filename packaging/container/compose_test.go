@@ -54,3 +54,14 @@ func TestBuildTags(t *testing.T) {
 		t.Error("the image is built with Gin's MessagePack code")
 	}
 }
+
+// TestTemporaryFolder: the image has /tmp, and the deployments with a read-only root mount it.
+func TestTemporaryFolder(t *testing.T) {
+	for name, want := range map[string]string{
+		"Containerfile": `-m 1777 /data/tmp\n`, "compose.yaml": `tmpfs: \["/tmp:`, "../kubernetes/runlog.yaml": `mountPath: /tmp}`,
+	} {
+		if file, err := os.ReadFile(name); !regexp.MustCompile(want).Match(file) {
+			t.Errorf("%s has no temporary folder (%v)", name, err)
+		}
+	}
+}

@@ -189,9 +189,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/runlog}
             - {name: config, mountPath: /etc/runlog, readOnly: true}
+            - {name: tmp, mountPath: /tmp} # for runlog verify and runlog import
       volumes:
         - name: config
           configMap: {name: runlog}
+        - name: tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data
