@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
 	"strconv"
+	"strings"
 )
 
 // stamp returns the flag with which the linker gives a program the version of the release.
@@ -23,6 +25,9 @@ func (r *release) askVersions(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("version of the release: %w", err)
+	}
+	if strings.Contains(r.Version, "-0.0-") {
+		return errors.New("the Go tool finds no commit, as in a linked worktree: set the version, or build in a clone")
 	}
 	return nil
 }
