@@ -64,7 +64,7 @@ func getWheelIndex(c *gin.Context) error {
 
 // getWheel serves the Python package of this node's version, in the format that pip installs.
 func getWheel(c *gin.Context) error {
-	switch c.Param("file") {
+	switch strings.TrimPrefix(c.Request.URL.Path, "/python/") { // decoded, because pip sends a plus as %2B
 	case "client.whl", currentWheel().name:
 		return currentWheel().serve(c)
 	case firstWheel.name:

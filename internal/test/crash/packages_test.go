@@ -28,7 +28,8 @@ func TestUpgradeOfAnApplication(t *testing.T) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "sh", "-ec", strings.ReplaceAll(script, "http://127.0.0.1:4437", node.URL()))
 		cmd.Dir, cmd.Env = project, append(os.Environ(), "SOURCE="+source, "NODE_URL="+node.URL(), "PATH="+project+"/env/bin:"+os.Getenv("PATH"),
-			"PYTHONPATH=", "PIP_NO_INDEX=1", "PIP_NO_CACHE_DIR=1", "npm_config_cache="+project+"/cache", "npm_config_audit=false", "npm_config_update_notifier=false")
+			"PYTHONPATH=", "PIP_NO_INDEX=1", "PIP_NO_CACHE_DIR=1", "PIP_NO_DEPS=1", "PIP_COMPILE=0",
+			"npm_config_cache="+project+"/cache", "npm_config_audit=false", "npm_config_update_notifier=false")
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", script, err, out)
