@@ -2229,11 +2229,29 @@ paths:
             application/gzip:
               schema: {type: string, format: binary}
         default: {$ref: "#/components/responses/Problem"}
-  /python/runlog_client-1.0.0-py3-none-any.whl:
+  /python/:
+    get:
+      operationId: getWheelIndex
+      tags: [service]
+      summary: A link to the Python package that matches this node, also for pip's --find-links.
+      responses:
+        "200":
+          description: A page with one link.
+          content:
+            text/html:
+              schema: {type: string}
+        default: {$ref: "#/components/responses/Problem"}
+  /python/{file}:
     get:
       operationId: getWheel
       tags: [service]
       summary: The Python package that matches this node, for pip install.
+      parameters:
+        - name: file
+          in: path
+          required: true
+          description: The name that /python/ links, or client.whl for the same file. runlog_client-1.0.0-py3-none-any.whl has the current code, too, but calls it version 1.0.0.
+          schema: {type: string}
       responses:
         "200":
           description: The wheel of runlog-client.
@@ -2604,6 +2622,7 @@ components:
               raft: {type: string}
               role: {type: string, enum: [leader, follower, candidate, stopped, unreachable, stranger]}
               voter: {type: boolean}
+              holdsLevel: {type: boolean, description: It runs with --hold-level and keeps the cluster at its level.}
               promoting: {type: boolean, description: It gets a vote once it has caught up.}
               appliedIndex: {type: integer}
               lag: {type: integer, description: The number of committed entries that the node has not applied yet.}

@@ -23,7 +23,7 @@ var ours = map[string][]string{
 	"raftlog":      {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
 	"archive":      {"event", "projection", "fsm", "raftlog", "internal/detour", "internal/diskspace", "internal/durable", "internal/nameless", "internal/rawjson"},
 	"lease":        {"event"},
-	"gateway":      {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/rawjson", "internal/sse", "internal/timetable"},
+	"gateway":      {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/rawjson", "internal/sse", "internal/timetable", "internal/version"},
 	"client":       {"event", "internal/rawjson", "internal/traceparent"},
 	"host":         {"event", "client", "internal/address", "internal/rawjson", "internal/sse"},
 	"secure":       {"event", "internal/durable", "internal/firstbyte", "internal/socket"},
@@ -33,6 +33,7 @@ var ours = map[string][]string{
 	"ui":           {},
 	"server":       {"event", "projection", "internal/traceparent", "fsm", "archive", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles"},
 	"cmd/packages": {"gateway"},
+	"cmd/versions": {"js", "python", "internal/version"},
 	"cmd/runlog":   {"event", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "docs", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/rawjson"},
 }
 
@@ -109,7 +110,7 @@ var parts = map[string][]string{
 	"gateway/skip":     {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
 	"gateway/admin":    {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
-	"gateway/web":      {"docs", "js", "python", "ui", "gateway/access", "gateway/response", "gateway/request"},
+	"gateway/web":      {"docs", "js", "python", "ui", "internal/version", "gateway/access", "gateway/response", "gateway/request"},
 }
 
 // homes says where an engine may be imported; tests may use rapid everywhere.
