@@ -130,7 +130,7 @@ async function sendDecisions(log, request) {
     if (input?.resume?.some(({ payload }) => payload?.approved)) {
       throw new TypeError("chatTransport: an approval cannot be sent together with changes of setMessages. Undo the changes, or reload the chat");
     }
-    const { messages, place } = await rewrite.to([...edited.slice(0, -1), answer]);
+    const { messages, place } = await rewrite.to(request.asking ? edited : [...edited.slice(0, -1), answer]); // a route has checked its last message
     return { ...reply, runId: await ask(log, request, { messages, resume: resumeOf(branch, answer.parts) }, place ?? {}) };
   }
   if (!input) return reply;
