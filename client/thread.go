@@ -184,7 +184,7 @@ func (c *threads) DeleteThread(ctx context.Context, id event.ThreadID) error {
 // EnvelopeQuery says how to pack a thread's messages into an envelope.
 type EnvelopeQuery struct {
 	MaxChars int         // Unicode code points; 0: the server's default
-	Format   string      // "agui", "text", "openai" or "anthropic"; empty: agui
+	Format   string      // "agui", "text", "openai", "responses", "anthropic" or "gemini"; empty: agui
 	Head     event.RunID // only this run and its chain of parents; empty: all runs
 	Read
 }
@@ -193,7 +193,7 @@ type EnvelopeQuery struct {
 // are sent in the input of a run, the cluster does not record these messages again.
 type Envelope struct {
 	Messages []Message // for the formats of providers, use only their Raw
-	System   string    // for format anthropic
+	System   string    // for the formats anthropic and gemini
 	Text     string    // for format text
 	Kept     int       // number of included messages
 	Omitted  int       // number of older messages that were left out

@@ -1428,10 +1428,11 @@ paths:
       description: >-
         The envelope has at most maxChars characters. It keeps the newest messages, and each
         call with its result. The formats agui and text are marked, so that runlog never records them again.
-        openai and anthropic are the messages of the Chat Completions API and of the Messages API.
+        The others are for Chat Completions, Responses, Anthropic's Messages and Gemini. responses and gemini keep
+        as much as openai, so their size differs a little.
       parameters:
         - {name: maxChars, in: query, schema: {type: integer, minimum: 1000, maximum: 10000000, default: 100000}}
-        - {name: format, in: query, schema: {type: string, enum: [agui, text, openai, anthropic], default: agui}}
+        - {name: format, in: query, schema: {type: string, enum: [agui, text, openai, responses, anthropic, gemini], default: agui}}
         - $ref: "#/components/parameters/Head"
         - {name: at, in: query, description: "The branch of head, with only its events before this offset. With 1, it ends with the question.", schema: {$ref: "#/components/schemas/Number"}}
         - $ref: "#/components/parameters/MinToken"
@@ -1447,17 +1448,57 @@ paths:
                 properties:
                   threadId: {$ref: "#/components/schemas/Id"}
                   cursor: {$ref: "#/components/schemas/ThreadCursor"}
-                  format: {type: string, enum: [agui, text, openai, anthropic]}
+                  format: {type: string, enum: [agui, text, openai, responses, anthropic, gemini]}
                   messages:
                     type: array
                     description: "AG-UI messages, or those of the provider's API."
-                    items: {type: object, required: [role], properties: {role: {type: string}}, additionalProperties: true}
-                  system: {type: string, description: "Only for anthropic, and only if there is system text."}
+                    items: {type: object, properties: {role: {type: string}}, additionalProperties: true}
+                  system: {type: string, description: "Only for anthropic and gemini, and only if there is system text."}
                   text: {type: string}
                   kept: {type: integer}
                   omitted: {type: integer}
                   offset: {$ref: "#/components/schemas/Number"}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
+        default: {$ref: "#/components/responses/Problem"}
+  /v1/threads/{threadId}/prompt:
+    parameters:
+      - $ref: "#/components/parameters/ThreadId"
+    get:
+      operationId: getPrompt
+      tags: [threads]
+      summary: "The conversation up to the question of a run, for the API of a provider."
+      description: >-
+        It is the envelope of the run's branch, with the pictures that models have made. The answer does not change while the run works.
+      parameters:
+        - {name: head, in: query, required: true, description: "The run. For a retry, give its firstRunId.", schema: {$ref: "#/components/schemas/Id"}}
+        - {name: format, in: query, schema: {type: string, enum: [openai, responses, anthropic, gemini], default: openai}}
+        - {name: model, in: query, description: "This model gets its own answers from the step records. It needs write on the thread, or on head and the runs that have answered.", schema: {type: string}}
+        - {name: maxChars, in: query, description: "It does not count what model and resultsAt add.", schema: {type: integer, minimum: 1000, maximum: 10000000, default: 10000000}}
+        - {name: resultsAt, in: query, description: "The calls get the results that resultsHead has before this offset.", schema: {$ref: "#/components/schemas/Number"}}
+        - {name: resultsHead, in: query, description: "The default is head.", schema: {$ref: "#/components/schemas/Id"}}
+        - {name: leftOut, in: query, description: "The attachments that a note replaces, separated by commas. Each is the first 8 hex digits of the SHA-256 of a message's id, a dot, and the index of the part. That is 0 for a picture.", schema: {type: string}}
+        - {name: known, in: query, description: "The member known of an earlier prompt. The answer leaves out the messages with which both begin.", schema: {type: string}}
+        - $ref: "#/components/parameters/AttachmentMark"
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200":
+          description: "The prompt."
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [threadId, format, kept, omitted, pictures, messages]
+                properties:
+                  threadId: {$ref: "#/components/schemas/Id"}
+                  format: {type: string, enum: [openai, responses, anthropic, gemini]}
+                  kept: {type: integer}
+                  omitted: {type: integer}
+                  pictures: {type: array, description: "The ids of the activities whose pictures are in a message of the user.", items: {type: string}}
+                  system: {type: string, description: "Only for anthropic and gemini, and only if there is system text."}
+                  messages: {type: array, description: "For responses the input, and for gemini the contents.", items: {type: object, additionalProperties: true}}
+                  messagesKept: {type: integer, description: "So many messages of the earlier prompt come before these."}
+                  known: {type: string}
         default: {$ref: "#/components/responses/Problem"}
   /v1/threads/{threadId}/markdown:
     parameters:

@@ -233,7 +233,7 @@ func (c *conformance) events() {
 func (c *conformance) threads() {
 	c.check(200, "POST", "/v1/runs/talk/events", startIn("talk")+"\n"+said("m1", "hi")+"\n"+finished())
 	for _, path := range []string{"?messages=1&limit=1&head=talk", "", "/transcript?head=talk", "/envelope?maxChars=1000&format=text", "/envelope",
-		"/envelope?format=openai", "/envelope?format=anthropic", "/markdown",
+		"/envelope?format=openai", "/envelope?format=anthropic", "/envelope?format=responses", "/prompt?head=talk&format=gemini&model=m", "/markdown",
 		"?known=&attachmentMark=" + pageMark, "/attachments?digests=" + strings.Repeat("0", 32)} {
 		c.check(200, "GET", "/v1/threads/talk"+path, "")
 	}

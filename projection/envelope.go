@@ -13,13 +13,14 @@ import (
 type EnvelopeFormat string
 
 // EnvelopeAGUI is a list of AG-UI messages, for hosts that accept roles and tool calls. EnvelopeText is one text, for
-// hosts that accept only a prompt. EnvelopeOpenAI and EnvelopeAnthropic are the messages of the Chat Completions API and
-// of the Messages API.
+// hosts that accept only a prompt. The others are those of [export.Format].
 const (
 	EnvelopeAGUI      EnvelopeFormat = "agui"
 	EnvelopeText      EnvelopeFormat = "text"
 	EnvelopeOpenAI    EnvelopeFormat = "openai"
 	EnvelopeAnthropic EnvelopeFormat = "anthropic"
+	EnvelopeResponses EnvelopeFormat = "responses"
+	EnvelopeGemini    EnvelopeFormat = "gemini"
 )
 
 // MinEnvelopeChars is the smallest limit for an envelope, because its explanation needs some space.
@@ -32,7 +33,7 @@ const (
 // Errors of [Envelope].
 var (
 	ErrEnvelopeChars  = fmt.Errorf("an envelope cannot be held to fewer than %d characters", MinEnvelopeChars)
-	ErrEnvelopeFormat = errors.New(`the formats of an envelope are "agui", "text", "openai" and "anthropic"`)
+	ErrEnvelopeFormat = errors.New(`the formats of an envelope are "agui", "text", "openai", "responses", "anthropic" and "gemini"`)
 )
 
 // Rehydration is a conversation that was packed for a new run.
@@ -40,7 +41,7 @@ type Rehydration struct {
 	// Messages is the envelope as messages, the oldest first. For EnvelopeAGUI, the first one is an explanation. It is
 	// nil for EnvelopeText.
 	Messages []json.RawMessage
-	// System is the text of the system and developer messages for EnvelopeAnthropic; empty in another format.
+	// System is the text of the system and developer messages for EnvelopeAnthropic and EnvelopeGemini; empty in another format.
 	System string
 	// Text is the envelope as text; empty in another format.
 	Text string
@@ -51,7 +52,8 @@ type Rehydration struct {
 }
 
 // Envelope packs a transcript for a new run. The result has at most maxChars characters (Unicode code points).
-// Messages count as a JSON array, with the exception for images that [export.Chars] describes.
+// Messages count as a JSON array, with the exception for images that [export.Chars] describes. EnvelopeResponses and
+// EnvelopeGemini count as EnvelopeOpenAI does.
 //
 // If the transcript is longer, the newest messages are kept, and long texts in them can be shortened. A message with
 // calls stays together with their results: each call has exactly one result, and each result has its call. If a call
@@ -70,13 +72,20 @@ func Envelope(transcript Fold, maxChars int, format EnvelopeFormat) (Rehydration
 		w = aguiWriter{}
 	case EnvelopeText:
 		w = textWriter{}
-	case EnvelopeOpenAI, EnvelopeAnthropic:
+	case EnvelopeOpenAI, EnvelopeAnthropic, EnvelopeResponses, EnvelopeGemini:
 		w = providerWriter(format)
 	default:
 		return Rehydration{}, ErrEnvelopeFormat
 	}
 	msgs := transcript.(*transcriptFold).history()
 	turns := turnsOf(msgs)
+	kept, r := pack(w, msgs, turns, maxChars)
+	w.write(&r, kept, len(kept) < len(turns))
+	return r, nil
+}
+
+// pack returns the turns that fit, and a result that has only the counts.
+func pack(w envelopeWriter, msgs []*message, turns []turn, maxChars int) ([]turn, Rehydration) {
 	kept := w.fit(turns, maxChars-explanationChars)
 	r := Rehydration{Omitted: spoken(msgs)}
 	for _, t := range kept {
@@ -84,11 +93,10 @@ func Envelope(transcript Fold, maxChars int, format EnvelopeFormat) (Rehydration
 	}
 	r.Omitted -= r.Kept
 	whole := slices.EqualFunc(kept, turns, func(a, b turn) bool { return slices.Equal(a.messages, b.messages) })
-	if format == EnvelopeAnthropic && !whole {
+	if w == providerWriter(EnvelopeAnthropic) && !whole {
 		kept = withoutReasoning(kept)
 	}
-	w.write(&r, kept, len(kept) < len(turns))
-	return r, nil
+	return kept, r
 }
 
 // withoutReasoning is for a conversation that was changed. Anthropic signs thinking together with all messages before it,
@@ -170,7 +178,10 @@ func (w aguiWriter) fit(turns []turn, room int) []turn { return fit(w, turns, ro
 func (t turn) marked() (messages []json.RawMessage) {
 	for _, m := range t.messages {
 		if own := *m; m.role != roleReasoning || m.encrypted != "" {
-			own.meta = metadata{}
+			own.meta, own.calls = metadata{}, nil
+			for _, c := range m.calls {
+				own.calls = append(own.calls, &call{id: c.id, name: c.name, args: c.args, encrypted: c.encrypted})
+			}
 			own.mark()
 			messages = append(messages, own.appendJSON(nil))
 		}

@@ -12,7 +12,7 @@ import (
 // providerWriter writes the messages of a model provider's API. Such messages cannot have marks.
 type providerWriter EnvelopeFormat
 
-// ForProvider converts all messages of a transcript to [EnvelopeOpenAI] or [EnvelopeAnthropic]. It differs from
+// ForProvider converts all messages of a transcript to the format of a provider. It differs from
 // [Envelope] only in that it has no limit.
 func ForProvider(messages []json.RawMessage, format EnvelopeFormat) Rehydration {
 	msgs := make([]*message, len(messages))
@@ -22,24 +22,17 @@ func ForProvider(messages []json.RawMessage, format EnvelopeFormat) Rehydration 
 	return providerWriter(format).convert(turnsOf(msgs))
 }
 
-func (w providerWriter) convert(turns []turn) (r Rehydration) {
-	var messages []json.RawMessage
-	for _, t := range turns {
-		for _, m := range t.messages {
-			messages = append(messages, m.appendJSON(nil))
-		}
-	}
-	if EnvelopeFormat(w) == EnvelopeAnthropic {
-		r.System, r.Messages = export.Anthropic(messages)
-	} else {
-		r.Messages = export.OpenAI(messages)
-	}
-	return r
+func (w providerWriter) convert(turns []turn) Rehydration {
+	p := export.Convert(messagesOf(turns), export.Format(w), export.Options{})
+	return Rehydration{System: p.System, Messages: p.Messages}
 }
 
 // chars returns the size of the turn between other turns. A question stands before it, so that the conversion adds no
 // opening. An answer stands after it, so that reasoning at its end is counted.
 func (w providerWriter) chars(t turn) int {
+	if EnvelopeFormat(w) != EnvelopeAnthropic {
+		w = providerWriter(EnvelopeOpenAI) // the other formats follow from it
+	}
 	var around []turn
 	for _, r := range []role{roleUser, roleAssistant} {
 		around = append(around, turn{messages: []*message{{role: r, kind: contentText, text: []byte(".")}}})
@@ -77,10 +70,12 @@ func (w providerWriter) fit(turns []turn, room int) []turn {
 // write has no explanation, unless older messages are missing. The last message can be the new request.
 func (w providerWriter) write(r *Rehydration, turns []turn, shortened bool) {
 	if shortened {
-		note := &message{role: roleSystem}
-		note.setText(fmt.Sprintf("%d older messages of this conversation are left out.", r.Omitted))
-		turns = append([]turn{{messages: []*message{note}}}, turns...)
+		turns = afterOmission(turns, r.Omitted)
 	}
 	converted := w.convert(turns)
 	r.System, r.Messages = converted.System, converted.Messages
+}
+
+func afterOmission(turns []turn, omitted int) []turn {
+	return append([]turn{noteTurn(roleSystem, fmt.Sprintf("%d older messages of this conversation are left out.", omitted))}, turns...)
 }

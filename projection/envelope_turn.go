@@ -8,10 +8,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/export"
 )
 
 // turn is a message with the results of its calls. An envelope includes or omits it as a whole. Its messages are
-// copies. They do not contain data that only the original run can use, except for the metadata of reasoning and of
+// copies. They do not contain data that only the original run can use, except for the metadata of reasoning, calls and
 // results, which they share with the transcript.
 type turn struct {
 	messages []*message
@@ -34,7 +35,10 @@ func spoken(msgs []*message) (n int) {
 }
 
 // turnsOf divides messages into turns, the oldest first.
-func turnsOf(msgs []*message) (turns []turn) {
+func turnsOf(msgs []*message) []turn { return turnsWith(msgs, func(*message) []turn { return nil }) }
+
+// turnsWith is turnsOf with the turns that a function makes of activities.
+func turnsWith(msgs []*message, ofActivity func(*message) []turn) (turns []turn) {
 	results := make(map[string][]*message)
 	for _, m := range msgs {
 		if m.role == roleTool {
@@ -46,6 +50,9 @@ func turnsOf(msgs []*message) (turns []turn) {
 	for _, m := range msgs {
 		if m.role == roleReasoning && (m.encrypted != "" || m.meta.set) { // the AI SDK has signatures in the metadata
 			signed = append(signed, &message{id: m.id, role: m.role, kind: m.kind, text: m.text, encrypted: m.encrypted, meta: m.meta})
+		}
+		if m.role == roleActivity {
+			turns = append(turns, ofActivity(m)...)
 		}
 		if !m.isSpoken() {
 			continue
@@ -85,7 +92,7 @@ func newTurn(m *message, results map[string][]*message, seen map[string]bool) tu
 		}
 		seen[key] = true
 		own.hasCalls = true
-		own.calls = append(own.calls, &call{id: c.id, name: orEmpty(c.name), args: validArguments(c.args), encrypted: c.encrypted})
+		own.calls = append(own.calls, &call{id: c.id, name: orEmpty(c.name), args: validArguments(c.args), encrypted: c.encrypted, meta: c.meta})
 		t.messages = append(t.messages, answerOf(c, results[key]))
 		t.spoken += len(results[key])
 	}
@@ -98,7 +105,7 @@ func newTurn(m *message, results map[string][]*message, seen map[string]bool) tu
 // answerOf returns the one result that is shown for a call. This is the first real result. If there is none, it is a
 // text about how the call ended.
 func answerOf(c *call, results []*message) *message {
-	answer := &message{id: quote(keyOf(c.id) + "-unanswered"), role: roleTool, toolCallID: c.id}
+	answer := &message{id: quote(keyOf(c.id) + export.UnansweredSuffix), role: roleTool, toolCallID: c.id}
 	var stopped *message
 	for _, r := range results {
 		if r.meta.isTrue("interrupted") {

@@ -20,7 +20,7 @@ type transcriptCmd struct {
 	view
 	Thread event.ThreadID `help:"Print the messages of all runs of this thread." placeholder:"ID"`
 	Head   event.RunID    `help:"With --thread: only this run and its chain of parents." placeholder:"RUN"`
-	Output string         `short:"o" enum:"text,json,markdown,openai,anthropic" default:"text" help:"text, json or markdown. openai and anthropic: the messages for the API of that provider."`
+	Output string         `short:"o" enum:"text,json,markdown,openai,responses,anthropic,gemini" default:"text" help:"text, json or markdown. openai, responses, anthropic and gemini: the messages for that API."`
 }
 
 // Run prints the transcript.

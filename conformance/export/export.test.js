@@ -107,6 +107,12 @@ for (const { format, type, check } of providers) {
   });
 }
 
+test("responses accepts every thread", async () => {
+  const requests = [];
+  for (const thread of threads()) requests.push({ input: JSON.parse(await get("threads", thread, "envelope?format=responses&maxChars=10000000")).messages });
+  assert.equal(typeErrors("OpenAI.Responses.ResponseCreateParamsNonStreaming", requests), "");
+});
+
 test("in Markdown, each result is a code block", async () => {
   let results = 0;
   for (const { runId } of imported) {

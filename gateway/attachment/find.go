@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"iter"
+	"slices"
 
 	"github.com/runlog/runlog/event/scan"
 )
@@ -38,17 +39,27 @@ func In(event []byte) iter.Seq[[]byte] {
 // Replace returns a text with mark and a digest in place of each attachment. The text is JSON, or whole server-sent events.
 // Replace does not change it.
 func Replace(text []byte, mark string) []byte {
+	return replace(text, mark, files(text))
+}
+
+// files returns the attachments of a text that are at a place for files.
+func files(text []byte) (all [][]byte) {
+	for s := range longStrings(text) {
+		if s.holdsFiles() {
+			all = slices.AppendSeq(all, base64Texts(s.body))
+		}
+	}
+	return all
+}
+
+// replace is Replace for some attachments. They are slices of the text, in their order.
+func replace(text []byte, mark string, attachments [][]byte) []byte {
 	var out []byte
 	done := 0
-	for s := range longStrings(text) {
-		if !s.holdsFiles() {
-			continue
-		}
-		for attachment := range base64Texts(s.body) {
-			start := scan.Offset(text, attachment)
-			out = append(append(append(out, text[done:start]...), mark...), Digest(attachment)...)
-			done = start + len(attachment)
-		}
+	for _, attachment := range attachments {
+		start := scan.Offset(text, attachment)
+		out = append(append(append(out, text[done:start]...), mark...), Digest(attachment)...)
+		done = start + len(attachment)
 	}
 	if out == nil {
 		return text

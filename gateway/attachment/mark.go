@@ -1,6 +1,9 @@
 package attachment
 
 import (
+	"encoding/json"
+	"hash/maphash"
+	"slices"
 	"strings"
 
 	"github.com/runlog/runlog/event"
@@ -33,6 +36,24 @@ func (m Mark) Apply(text []byte) []byte {
 		return text
 	}
 	return Replace(text, string(m))
+}
+
+// ApplyToCopies replaces the attachments in messages that were converted from others. It takes only those that the originals
+// have with the same bytes, because the thread cannot return any other.
+func (m Mark) ApplyToCopies(copies, originals []json.RawMessage) {
+	if m == "" {
+		return
+	}
+	seed, known := maphash.MakeSeed(), map[uint64]bool{}
+	for _, original := range originals {
+		for _, file := range files(original) {
+			known[maphash.Bytes(seed, file)] = true
+		}
+	}
+	isNew := func(file []byte) bool { return !known[maphash.Bytes(seed, file)] }
+	for i, text := range copies {
+		copies[i] = replace(text, string(m), slices.DeleteFunc(slices.Collect(In(text)), isNew))
+	}
 }
 
 // Filter returns the function for a stream's writer, or nil if attachments stay.

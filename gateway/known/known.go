@@ -8,6 +8,7 @@ package known
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json"
 	"strconv"
 	"strings"
 
@@ -22,6 +23,18 @@ type List interface {
 	// Append appends the element i.
 	Append(dst []byte, i int) []byte
 }
+
+// Values is a [List] whose elements are already JSON.
+type Values []json.RawMessage
+
+// Len returns the number of values.
+func (v Values) Len() int { return len(v) }
+
+// Hash returns a hash of the value i.
+func (v Values) Hash(i int) uint64 { return xxhash.Sum64(v[i]) }
+
+// Append appends the value i.
+func (v Values) Append(dst []byte, i int) []byte { return append(dst, v[i]...) }
 
 // Lists writes the lists of one answer.
 type Lists struct {

@@ -82,8 +82,13 @@ type Reader interface {
 
 // Records reads the events of a run; see [tail.Reader].
 type Records interface {
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
+	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (projection.Fold, event.Offset, error)
+	// BranchTranscript returns the branch that ends at an offset of a run. The caller must not change it, and calls release
+	// when it has read it.
+	BranchTranscript(ctx context.Context, id event.RunID, at event.Offset) (branch projection.ThreadFold, release func(), err error)
 }
 
 // Routes registers the handlers of this package.
@@ -95,6 +100,7 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodDelete, "/v1/threads/:threadId", access.Thread(event.MayDelete), api.deleteThread)
 	route(http.MethodGet, "/v1/threads/:threadId/transcript", access.Thread(event.MayRead), api.getThreadTranscript)
 	route(http.MethodGet, "/v1/threads/:threadId/envelope", access.Thread(event.MayRead), api.getEnvelope)
+	route(http.MethodGet, "/v1/threads/:threadId/prompt", access.Thread(event.MayRead), api.getPrompt)
 	route(http.MethodGet, "/v1/threads/:threadId/markdown", access.Thread(event.MayRead), api.getMarkdown)
 	route(http.MethodGet, "/v1/threads/:threadId/events", access.Thread(event.MayRead), api.getThreadEvents)
 	route(http.MethodGet, "/v1/threads/:threadId/attachments", access.Thread(event.MayRead), api.getAttachments)

@@ -9,6 +9,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/export"
 )
 
 // maxEnvelopeChars is the largest size that a request can ask for. No model accepts more.
@@ -23,7 +24,7 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	}
 	sel := event.ThreadQuery{Head: r.head(), Limit: 1}
 	chars := r.q.Count("maxChars", projection.DefaultEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars)
-	format := projection.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "anthropic"))
+	format := projection.EnvelopeFormat(r.q.OneOf("format", "agui", "agui", "text", "openai", "responses", "anthropic", "gemini"))
 	at := (*event.Offset)(r.q.Number("at"))
 	if at != nil && sel.Head == "" {
 		r.q.Fail("at", "needs head")
@@ -65,14 +66,7 @@ func appendRehydration(dst []byte, t *threadRead, env *projection.Rehydration, f
 	if format == projection.EnvelopeText {
 		dst = response.AppendString(append(dst, `"text":`...), env.Text)
 	} else {
-		dst = append(dst, `"messages":[`...)
-		for i, m := range env.Messages {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
-			dst = append(dst, m...)
-		}
-		dst = append(dst, ']')
+		dst = export.AppendArray(append(dst, `"messages":`...), env.Messages)
 	}
 	dst = strconv.AppendInt(append(dst, `,"kept":`...), int64(env.Kept), 10)
 	dst = strconv.AppendInt(append(dst, `,"omitted":`...), int64(env.Omitted), 10)

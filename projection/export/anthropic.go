@@ -15,8 +15,8 @@ const anthropicMaxID = 64
 const opening = "[The earlier part of the conversation is not available.]"
 
 type anthropicMessage struct {
-	Role    string  `json:"role"`
-	Content []block `json:"content"`
+	Role    string
+	Content []block
 }
 
 // block is a content block of any type.
@@ -33,17 +33,28 @@ type block struct {
 	ToolUseID string            `json:"tool_use_id,omitempty"`
 	Content   any               `json:"content,omitempty"` // a string or []block
 	IsError   bool              `json:"is_error,omitempty"`
+
+	raw json.RawMessage // the whole block, if it is from a restored answer
 }
+
+func (b block) isThinking() bool { return strings.HasSuffix(b.Type, "thinking") }
 
 // Anthropic returns the members system and messages for the Messages API. The roles of the messages alternate, and the
 // first one is the user's. messages must have the same form as for [OpenAI].
 func Anthropic(messages []json.RawMessage) (system string, out []json.RawMessage) {
+	p := Convert(messages, FormatAnthropic, Options{})
+	return p.System, p.Messages
+}
+
+func writeAnthropic(turns []turn) (system string, out []json.RawMessage) {
 	var (
 		instructions []string
 		d            dialogue
 	)
-	for _, t := range turnsOf(messages, anthropicMaxID) {
+	for _, t := range turns {
 		switch parts := t.parts(); {
+		case t.own != nil:
+			d.add("assistant", anthropicAnswer(t))
 		case t.role == "reasoning":
 			d.think(&t.message)
 		case t.role == "user":
@@ -54,7 +65,7 @@ func Anthropic(messages []json.RawMessage) (system string, out []json.RawMessage
 		default:
 			instructions = append(instructions, joinText(parts))
 		}
-		d.addCalls(t.exchanges)
+		d.addCalls(t)
 	}
 	return strings.Join(instructions, "\n\n"), d.encode()
 }
@@ -91,7 +102,7 @@ func (d *dialogue) add(role string, content []block) {
 	last := &d.messages[len(d.messages)-1]
 	if role == "assistant" {
 		at := len(last.Content)
-		if at > 0 && !strings.HasSuffix(last.Content[0].Type, "thinking") {
+		if at > 0 && !last.Content[0].isThinking() {
 			at = 0 // a message with thinking must begin with it
 		}
 		last.Content = slices.Insert(last.Content, at, d.thoughts...)
@@ -99,9 +110,9 @@ func (d *dialogue) add(role string, content []block) {
 	last.Content, d.thoughts = append(last.Content, content...), nil
 }
 
-func (d *dialogue) addCalls(exchanges []exchange) {
+func (d *dialogue) addCalls(t turn) {
 	var uses, results []block
-	for _, e := range exchanges {
+	for _, e := range t.exchanges {
 		uses = append(uses, block{Type: "tool_use", ID: e.id, Name: e.name, Input: e.input})
 		result := block{Type: "tool_result", ToolUseID: e.id, Content: joinText(e.result), IsError: e.failed}
 		if content := blocks(e.result); !e.failed && slices.ContainsFunc(content, func(b block) bool { return b.Type != "text" }) {
@@ -109,18 +120,29 @@ func (d *dialogue) addCalls(exchanges []exchange) {
 		}
 		results = append(results, result)
 	}
-	d.add("assistant", uses)
+	if t.own == nil {
+		d.add("assistant", uses)
+	}
 	d.add("user", results)
 }
 
 func (d *dialogue) encode() []json.RawMessage {
 	out := make([]json.RawMessage, len(d.messages))
 	for i, m := range d.messages {
+		for m.Content[len(m.Content)-1].isThinking() { // a restored answer can end like this, but a message cannot
+			m.Content = m.Content[:len(m.Content)-1]
+		}
 		if i == len(out)-1 && m.Role == "assistant" { // the model would continue this text, which must not end with a space
 			last := &m.Content[len(m.Content)-1]
 			last.Text = strings.TrimRightFunc(last.Text, unicode.IsSpace)
 		}
-		out[i] = encode(m)
+		content := make([]json.RawMessage, len(m.Content))
+		for n, b := range m.Content {
+			if content[n] = b.raw; b.raw == nil {
+				content[n] = encode(b)
+			}
+		}
+		out[i] = with(texts("role", m.Role), "content", array(content...))
 	}
 	return out
 }
@@ -137,6 +159,9 @@ func blocks(parts []part) []block {
 			out[i] = block{Type: p.kind, Source: map[string]string{"type": "file", "file_id": p.fileID}}
 		default:
 			out[i] = block{Type: "text", Text: p.asText()}
+		}
+		if p.leftOut && out[i].Source != nil {
+			out[i] = block{Type: "text", Text: leftOutNote}
 		}
 	}
 	return out

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -12,16 +13,19 @@ import (
 
 // exchange is a call in the form that providers require, with its result.
 type exchange struct {
-	id, name string
-	input    json.RawMessage // an object
-	result   []part
-	failed   bool
+	id, name   string
+	input      json.RawMessage // an object
+	result     []part
+	failed     bool
+	unfinished bool
+	providerID string // only for a built-in tool of the provider
 }
 
 // turn is a message that is not a result, with its calls.
 type turn struct {
 	message
 	exchanges []exchange
+	own       *original // nil, unless the turn is a restored answer
 }
 
 // turnsOf joins each call with its result. maxID is the provider's limit for the length of ids.
@@ -32,7 +36,7 @@ func turnsOf(raw []json.RawMessage, maxID int) []turn {
 		t := turn{message: rest[0]}
 		for i, c := range t.calls {
 			result := &rest[1+i]
-			e := exchange{callID(c.id, maxID, used), plainName(c.name), input(c.arguments), result.parts(), result.failed()}
+			e := exchange{callID(c.id, maxID, used), plainName(c.name), input(c.arguments), result.parts(), result.failed(), result.unfinished(), c.providerID()}
 			if e.failed && len(e.result) == 0 {
 				e.result = []part{textPart("The call failed.")} // Anthropic rejects an empty error
 			}
@@ -41,6 +45,17 @@ func turnsOf(raw []json.RawMessage, maxID int) []turn {
 		turns, rest = append(turns, t), rest[1+len(t.calls):]
 	}
 	return turns
+}
+
+// repeated matches what a transcript adds to an id that was used before.
+var repeated = regexp.MustCompile(`(--r?\d+)+$`)
+
+// providerID returns the id that the provider has given to the call of a built-in tool. For other calls it is empty.
+func (c call) providerID() string {
+	if string(member(c.metadata, "providerTool")) != "true" {
+		return ""
+	}
+	return cmp.Or(text(c.metadata, "providerCallId"), repeated.ReplaceAllLiteralString(c.id, ""))
 }
 
 // notPlain matches the characters that providers reject in ids and names.

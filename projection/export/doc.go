@@ -1,5 +1,6 @@
-// Package export converts AG-UI messages to the forms that other programs need: the messages of OpenAI's Chat
-// Completions API, those of Anthropic's Messages API, and Markdown for people.
+// Package export converts AG-UI messages to the forms that other programs need: prompts for OpenAI's Chat Completions and
+// Responses, for Anthropic and for Gemini, and Markdown for people.
 //
-// Unlike the projections, it decodes texts. Providers reject half of a surrogate pair, so it becomes U+FFFD.
+// Unlike the projections, it decodes texts. Providers reject half of a surrogate pair, so it becomes U+FFFD. A model's own
+// [Answer] keeps its bytes.
 package export

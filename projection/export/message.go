@@ -10,18 +10,23 @@ import (
 
 // message is a decoded message of a transcript. A member that has another form counts as absent.
 type message struct {
+	id         string
 	role, name string
 	content    []byte // JSON, or nil
 	calls      []call
 	callID     string // of a result
 	errorText  string // of a result
 	encrypted  string
-	activity   string // its activityType
-	metadata   []byte // JSON, or nil
+	activity   string              // its activityType
+	metadata   []byte              // JSON, or nil
+	isLeftOut  func(part int) bool // nil: no part is
 }
 
 // call is a tool call of a message.
-type call struct{ id, name, arguments string }
+type call struct {
+	id, name, arguments string
+	metadata            []byte
+}
 
 func decode(messages []json.RawMessage) []message {
 	all := make([]message, len(messages))
@@ -37,6 +42,8 @@ func decode(messages []json.RawMessage) []message {
 
 func (m *message) set(name string, v []byte) {
 	switch name {
+	case "id":
+		m.id = text(v)
 	case "role":
 		m.role = text(v)
 	case "name":
@@ -56,13 +63,21 @@ func (m *message) set(name string, v []byte) {
 	case "toolCalls":
 		calls := scan.Elements(v)
 		for c, ok := calls.Next(); ok; c, ok = calls.Next() {
-			m.calls = append(m.calls, call{text(c, "id"), text(c, "function", "name"), text(c, "function", "arguments")})
+			m.calls = append(m.calls, call{text(c, "id"), text(c, "function", "name"), text(c, "function", "arguments"), member(c, "metadata")})
 		}
 	}
 }
 
 // interrupted reports whether a result stands for one that never came.
 func (m *message) interrupted() bool { return string(member(m.metadata, "interrupted")) == "true" }
+
+// UnansweredSuffix ends the id of a result that stands for a missing one.
+const UnansweredSuffix = "-unanswered"
+
+// unfinished reports whether a result does not come from the tool.
+func (m *message) unfinished() bool {
+	return m.interrupted() || m.id == m.callID+UnansweredSuffix || string(member(m.metadata, "denied")) == "true"
+}
 
 // failed reports whether a result reports an error.
 func (m *message) failed() bool { return event.MarksFailure(m.metadata) || m.errorText != "" }

@@ -35,6 +35,8 @@ type openAIPart struct {
 	Image map[string]string `json:"image_url,omitempty"`
 	Audio map[string]string `json:"input_audio,omitempty"`
 	File  map[string]string `json:"file,omitempty"`
+
+	source *part // of an attachment, also if a note replaces it
 }
 
 // OpenAI returns messages for the Chat Completions API. That API has no form for reasoning, so it is left out.
@@ -42,13 +44,23 @@ type openAIPart struct {
 // messages must be those of an envelope: the arguments of each call are valid JSON, and a message with calls is followed
 // by one result for each call, in the same order.
 func OpenAI(messages []json.RawMessage) []json.RawMessage {
-	out := []json.RawMessage{}
-	for _, t := range turnsOf(messages, openAIMaxID) {
-		for _, m := range openAITurn(t) {
+	return Convert(messages, FormatOpenAI, Options{}).Messages
+}
+
+func writeOpenAI(turns []turn) (_ string, out []json.RawMessage) {
+	out = []json.RawMessage{}
+	for _, t := range turns {
+		var messages []openAIMessage
+		if t.own != nil {
+			out, messages = append(out, chatAnswer(t)), openAIResults(t.exchanges)
+		} else {
+			messages = openAITurn(t)
+		}
+		for _, m := range messages {
 			out = append(out, encode(m))
 		}
 	}
-	return out
+	return "", out
 }
 
 func openAITurn(t turn) []openAIMessage {
@@ -62,7 +74,7 @@ func openAITurn(t turn) []openAIMessage {
 	}
 	if parts := t.parts(); len(parts) > 0 {
 		m.Content = joinText(parts)
-		if converted := openAIParts(parts); t.role == "user" && slices.ContainsFunc(converted, openAIPart.isAttachment) {
+		if converted := openAIParts(parts); t.role == "user" && slices.ContainsFunc(converted, func(p openAIPart) bool { return p.source != nil }) {
 			m.Content = converted
 		}
 		if t.role != "assistant" || len(t.exchanges) == 0 {
@@ -75,16 +87,22 @@ func openAITurn(t turn) []openAIMessage {
 	return out
 }
 
-// openAICalls returns the message with the calls, and their results. A tool message can contain only text. So the
-// attachments of the results follow in a user message.
+// openAICalls returns the message with the calls, and their results.
 func openAICalls(m openAIMessage, exchanges []exchange) []openAIMessage {
 	m.Role = "assistant"
-	out := []openAIMessage{m}
-	var attachments []openAIPart
 	for _, e := range exchanges {
 		c := openAICall{ID: e.id, Type: "function"}
 		c.Function.Name, c.Function.Arguments = e.name, string(e.input)
-		out[0].ToolCalls = append(out[0].ToolCalls, c)
+		m.ToolCalls = append(m.ToolCalls, c)
+	}
+	return append([]openAIMessage{m}, openAIResults(exchanges)...)
+}
+
+// openAIResults returns one tool message for each call. That can contain only text. So the attachments of the results follow
+// in a user message.
+func openAIResults(exchanges []exchange) (out []openAIMessage) {
+	var attachments []openAIPart
+	for _, e := range exchanges {
 		for i, p := range openAIParts(e.result) {
 			if p.isAttachment() {
 				attachments = append(attachments, openAIPart{Type: "text", Text: "From the result of call " + e.id + ":"}, p)
@@ -119,7 +137,12 @@ func openAIParts(parts []part) []openAIPart {
 			out[i] = openAIPart{Type: "file", File: map[string]string{"file_id": p.fileID}}
 		default:
 			out[i] = openAIPart{Type: "text", Text: p.asText()}
+			continue
 		}
+		if p.leftOut {
+			out[i] = openAIPart{Type: "text", Text: leftOutNote}
+		}
+		out[i].source = &p
 	}
 	return out
 }

@@ -18,7 +18,11 @@ type part struct {
 	data             []byte
 	url              string // http or https
 	provider, fileID string // a file that a provider stores
+	leftOut          bool   // a model has rejected it
 }
+
+// leftOutNote replaces an attachment that a model has rejected.
+const leftOutNote = "[left out: an attachment that could not be read]"
 
 func textPart(s string) part { return part{kind: "text", text: s} }
 
@@ -27,7 +31,9 @@ func (m *message) parts() []part {
 	all := []part{textPart(text(m.content))}
 	elements := scan.Elements(m.content)
 	for v, ok := elements.Next(); ok; v, ok = elements.Next() {
-		all = append(all, decodePart(v))
+		p := decodePart(v)
+		p.leftOut = m.isLeftOut != nil && m.isLeftOut(len(all)-1)
+		all = append(all, p)
 	}
 	if !strings.Contains(all[0].text, m.errorText) {
 		all = append(all, textPart("Error: "+m.errorText))
@@ -110,6 +116,9 @@ func (p part) asText() string {
 	case p.kind == "text":
 		return p.text
 	case p.data != nil && (strings.HasPrefix(p.mime, "text/") || p.mime == "application/json") && utf8.Valid(p.data):
+		if p.leftOut {
+			return "[" + p.description() + "]\n" + leftOutNote
+		}
 		return "[" + p.description() + "]\n" + string(p.data)
 	}
 	return "[left out: " + p.description() + "]"

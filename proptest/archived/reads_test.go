@@ -56,6 +56,7 @@ func readsOfThread(thread, head string) []request {
 	return []request{
 		get(p), get(p + "?limit=1&messages=false"), get(p + "?head=" + head),
 		get(p + "/transcript"), get(p + "/transcript?head=" + head), get(p + "/envelope"), get(p + "/envelope?format=text"),
+		get(p + "/prompt?model=m&head=" + head),
 		get(p+"/events?live=false", sse...), get(p + "/records"), get(p + "/markdown"),
 		get(p + "/attachments?digests=" + strings.Repeat("a", 32)),
 	}

@@ -207,6 +207,7 @@ func checkTable(t *testing.T, v *visitor, root, x string) {
 		{"POST /v1/keys", `{"name":"x","grants":[{"may":["read"],"prefix":"acme:"}]}`, all("403"), nil},
 		{"GET /v1/threads/acme:42", "", [3]string{"200", "403", "200"}, nil},
 		{"GET /v1/threads/acme:42/events?ticket=%s SSE", "", [3]string{"200", "403", "200"}, nil},
+		{"GET /v1/threads/acme:42/prompt?head=acme:nowhere", "", [3]string{"404", "403", "404"}, nil},
 		{"GET /v1/threads/acme:43", "", [3]string{"403", "403", "200"}, nil},
 		{"GET /v1/threads/acme:nowhere", "", [3]string{"403", "403", "200"}, nil},
 		{"GET /v1/runs/acme:job-1", "", all("200"), nil},

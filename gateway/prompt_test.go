@@ -1,0 +1,99 @@
+package gateway
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/attachment"
+)
+
+// questionIn begins a run of the thread acme:t.
+func questionIn(id, content string) string {
+	return fmt.Sprintf(`{"type":"RUN_STARTED","threadId":"acme:t","input":{"messages":[{"id":%q,"role":"user","content":%s}]}}`, id, content)
+}
+
+func chatValue(id, reasoning string) string {
+	return fmt.Sprintf(`{"format":"chat","model":"m","messageId":%q,"body":{"choices":[{"message":{"content":"Hi","reasoning":%s}}]}}`, id, reasoning)
+}
+
+// ownAnswer says "Hi". Only its record has the reasoning.
+func ownAnswer(id, reasoning string) string {
+	return said(id+"-1", "Hi") + stepRecord("model:x#1", chatValue(id, `"`+reasoning+`"`))
+}
+
+const promptPath = "/v1/threads/acme:t/prompt?head="
+
+func TestPromptFindsAnswers(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	shared := `{"type":"CUSTOM","name":"n","value":["own-shared"]}{"type":"RAW","source":"runlog.record","event":{"step":"model:x#1","emitted":1,` +
+		`"value":{"runlog.shared":` + chatValue("r-2-1-1", `{"runlog.textAt":[0,"value",0]}`) + `}}}`
+	h.append("r", questionIn("u1", `"Q"`), ownAnswer("r-1-1", "own-first"), finished())
+	h.append("r-2", questionIn("u2", `"Q"`), said("r-2-1-1-1", "Hi"), shared, finished())
+	h.append("copy", questionIn("u3", `"Q"`), ownAnswer("original-1-1", "own-copy"), finished())
+	h.append("last", questionIn("u4", `"Q"`), ownAnswer("last-1-1", "own-later"))
+	check := func(query string, want int) {
+		t.Helper()
+		if r := h.must(200, "GET", promptPath+query, ""); strings.Count(string(r.body), `"reasoning":"own-`) != want {
+			t.Errorf("%s: want %d answers in %s", query, want, r.body)
+		}
+	}
+	for query, want := range map[string]int{"copy&model=m": 2, "last&model=m": 3, "last": 0, "last&model=other": 0, "last&model=m&format=gemini": 0} {
+		check(query, want)
+	}
+	h.must(204, "DELETE", "/v1/runs/r", "")
+	check("last&model=m", 2)
+
+	h.must(201, "POST", "/v1/runs", `{"runId":"empty","threadId":"new","started":false}`)
+	h.must(416, "GET", "/v1/threads/new/prompt?head=empty", "")
+	h.append("foreign", `{"type":"RUN_STARTED","threadId":"other"}`)
+	for _, query := range []string{"foreign", "r", "last&resultsHead=foreign&resultsAt=1"} {
+		h.problem(404, "run_not_found", "GET", promptPath+query, "")
+	}
+	for _, query := range []string{"", "last&format=agui", "last&resultsHead=last", "last&leftOut=u1", "last&maxChars=1"} {
+		h.problem(400, "bad_request", "GET", promptPath+query, "")
+	}
+}
+
+func TestOwnAnswersNeedWrite(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	h := start(t, secured(root))
+	h.must(200, "POST", "/v1/runs/acme:r1/events", questionIn("u1", `"Q"`)+ownAnswer("acme:r1-1-1", "SECRET")+finished(), bearer(root.Text())...)
+	h.must(200, "POST", "/v1/runs/acme:r2/events", questionIn("u2", `"Q"`), bearer(root.Text())...)
+	for grant, want := range map[string]int{
+		`{"may":["write"],"thread":"acme:t"}`:          200,
+		`{"may":["write"],"prefix":"acme:"}`:           200,
+		`{"may":["create","delete"],"prefix":"acme:"}`: 403,
+		`{"may":["write"],"run":"acme:r2"}`:            403,
+		`{"may":["write"],"thread":"acme:other"}`:      403,
+		`{"may":["write"],"prefix":"globex:"}`:         403,
+	} {
+		as := bearer(ticketOf(t, root, `[{"may":["read"],"thread":"acme:t"},`+grant+`]`))
+		own, plain := h.must(want, "GET", promptPath+"acme:r2&model=m", "", as...), h.must(200, "GET", promptPath+"acme:r2", "", as...)
+		if strings.Contains(string(own.body), "SECRET") != (want == 200) || strings.Contains(string(plain.body), "SECRET") {
+			t.Errorf("%s: %s and %s", grant, own, plain)
+		}
+	}
+}
+
+// The prompt spells the second photo in another way than the thread. So a mark for it would lead nowhere.
+func TestAttachmentsOfAPrompt(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const mark, image = "0123456789abcdef", `{"type":"image","source":{"type":"data","mimeType":"image/png","value":%q}}`
+	photo := strings.Repeat("AAAA", 2000)
+	h.append("r", questionIn("u", fmt.Sprintf("["+image+","+image+"]", photo, strings.Repeat("BBB_", 2000))))
+	place := sha256.Sum256([]byte("u"))
+	for _, format := range []string{"openai", "responses", "anthropic", "gemini"} {
+		path := promptPath + "r&attachmentMark=" + mark + "&format=" + format
+		for query, second := range map[string]string{"": "BBB/BBB/", fmt.Sprintf("&leftOut=%x.1", place[:4]): "could not be read"} {
+			if got := string(h.must(200, "GET", path+query, "").body); !strings.Contains(got, mark+attachment.Digest([]byte(photo))) || !strings.Contains(got, second) {
+				t.Errorf("%s%s: %.500s", format, query, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package threads
+
+import (
+	"context"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/internal/memory"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/export"
+)
+
+const (
+	// So many runs are read at once, because each can wait for the archive.
+	parallelRuns = 8
+	// The limits of one read.
+	pageRecords, pageBytes = 1000, memory.SmallBytes / parallelRuns
+)
+
+// answerSearch finds the answers of a model in the step records of a branch.
+type answerSearch struct {
+	runs   Records
+	query  *promptQuery
+	wanted map[string]bool // by [export.Answer.MessageID]
+	bytes  atomic.Int64    // that the request holds
+}
+
+// in returns the answers, the oldest first. The caller must be a writer of the head, and of all runs that are searched.
+func (s *answerSearch) in(ctx context.Context, read *promptRead) ([]export.Answer, error) {
+	ids := export.AnswerIDs(read.Messages)
+	for _, id := range slices.Concat(ids...) {
+		s.wanted[id] = true
+	}
+	runs := writersOf(ids, read.runs[:len(read.runs)-1])
+	if who := access.Of(ctx); who.Thread(event.MayWrite, s.query.thread) != nil {
+		for _, run := range slices.Concat(read.runs[len(read.runs)-1:], runs) {
+			if err := who.EarlierRun(ctx, run.RunID); err != nil {
+				return nil, err
+			}
+		}
+	}
+	s.bytes.Store(int64(read.bytes))
+	found := make([][]export.Answer, len(runs))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelRuns)
+	for i, run := range runs {
+		group.Go(func() (err error) {
+			if found[i], err = s.inRun(ctx, run); movedOn(err) {
+				return nil
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	return slices.Concat(found...), nil
+}
+
+// answerID matches the id of an answer: that of its run, an epoch and a number.
+var answerID = regexp.MustCompile(`^(.+)-\d+-\d+$`)
+
+// writersOf returns the runs that the ids of [export.AnswerIDs] name. In a copy of a thread, the runs have other ids. So if a
+// message names an unknown run, it returns all.
+func writersOf(ids [][]string, runs []projection.ThreadRun) []projection.ThreadRun {
+	known, named := map[event.RunID]bool{}, map[event.RunID]bool{}
+	for _, run := range runs {
+		known[run.RunID] = true
+	}
+	for _, ofMessage := range ids {
+		namesRun, isKnown := false, false
+		for _, id := range ofMessage {
+			if match := answerID.FindStringSubmatch(id); match != nil {
+				run := event.RunID(match[1])
+				named[run], namesRun, isKnown = true, true, isKnown || known[run]
+			}
+		}
+		if namesRun && !isKnown {
+			return runs
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(runs), func(run projection.ThreadRun) bool { return !named[run.RunID] })
+}
+
+func (s *answerSearch) inRun(ctx context.Context, run projection.ThreadRun) (found []export.Answer, _ error) {
+	for from := event.Offset(1); from < run.Tail && ctx.Err() == nil; { // the first event has the input, with its attachments
+		page, err := s.runs.StepRecords(ctx, run.RunID, from, pageRecords, pageBytes)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range page.Records {
+			a, ok := export.ReadAnswer(r.Raw, s.query.format, s.query.model)
+			if !ok || !s.wanted[a.MessageID] || event.Offset(a.Emitted) > r.Offset {
+				continue
+			}
+			if a.Emitted > 0 {
+				events, err := s.events(ctx, run.RunID, r.Offset-event.Offset(a.Emitted), r.Offset)
+				if err != nil {
+					return nil, err
+				}
+				if a, ok = a.WithTexts(events); !ok {
+					continue
+				}
+			}
+			if err := s.hold(ctx, max(len(r.Raw), a.Size())); err != nil {
+				return nil, err
+			}
+			found = append(found, a)
+		}
+		from, run.Tail = page.Next, min(run.Tail, page.Tail)
+	}
+	return found, ctx.Err()
+}
+
+// events returns the events of one append between two offsets.
+func (s *answerSearch) events(ctx context.Context, run event.RunID, from, to event.Offset) (events []json.RawMessage, _ error) {
+	for bytes := 0; from < to && bytes <= event.MaxResultBytes+event.MaxBatchBytes; {
+		page, err := s.runs.Records(ctx, run, from, int(min(to-from, pageRecords)), pageBytes)
+		if err != nil || len(page.Records) == 0 {
+			return nil, err
+		}
+		for _, r := range page.Records {
+			events, bytes, from = append(events, r.Raw), bytes+len(r.Raw), from+1
+		}
+		if err := memory.Reserve(ctx, memory.Need{Bytes: s.bytes.Load() + int64(bytes), Remote: true}); err != nil {
+			return nil, err
+		}
+	}
+	return events, nil
+}
+
+// hold reserves memory for more data. Later records can be in the archive.
+func (s *answerSearch) hold(ctx context.Context, bytes int) error {
+	return memory.Reserve(ctx, memory.Need{Bytes: s.bytes.Add(int64(bytes)), Remote: true})
+}

@@ -1,0 +1,148 @@
+package threads
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/attachment"
+	"github.com/runlog/runlog/gateway/known"
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/projection"
+	"github.com/runlog/runlog/projection/export"
+)
+
+// promptQuery is a request for a prompt.
+type promptQuery struct {
+	thread      event.ThreadID
+	head        event.RunID
+	format      export.Format
+	maxChars    int
+	model       string
+	resultsHead event.RunID
+	resultsAt   *event.Offset
+	leftOut     map[string]bool
+	mark        attachment.Mark
+	known       string
+}
+
+var attachmentPlace = regexp.MustCompile(`^[0-9a-f]{8}\.\d+$`)
+
+func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
+	q := &promptQuery{
+		thread: r.id, head: r.head(), model: r.q.Text("model"), leftOut: map[string]bool{}, mark: attachment.MarkOf(r.q, roster),
+		format:      export.Format(r.q.OneOf("format", "openai", "openai", "responses", "anthropic", "gemini")),
+		maxChars:    r.q.Count("maxChars", maxEnvelopeChars, projection.MinEnvelopeChars, maxEnvelopeChars),
+		resultsHead: event.RunID(r.q.ID("resultsHead")), resultsAt: (*event.Offset)(r.q.Number("resultsAt")), known: r.q.Text("known"),
+	}
+	if q.head == "" {
+		r.q.Fail("head", "is required")
+	}
+	if q.resultsHead != "" && q.resultsAt == nil {
+		r.q.Fail("resultsHead", "needs resultsAt")
+	}
+	for place := range strings.FieldsFuncSeq(r.q.Text("leftOut"), func(r rune) bool { return r == ',' }) {
+		if q.leftOut[place] = true; !attachmentPlace.MatchString(place) {
+			r.q.Fail("leftOut", "must be places of attachments such as 0a1b2c3d.0, separated by commas")
+		}
+	}
+	return q
+}
+
+// getPrompt is GET /v1/threads/{threadId}/prompt. It returns the conversation up to the question of a run, for a model.
+func (api *API) getPrompt(c *gin.Context) error {
+	r, err := threadOf(c)
+	if err != nil {
+		return err
+	}
+	q := promptQueryOf(&r, api.Threads.Roster)
+	if err := r.finish(api.State, c); err != nil {
+		return err
+	}
+	var b []byte
+	free, err := api.Folds.Answer(c.Request.Context(), func(ctx context.Context) ([]byte, error) {
+		err := api.State.Prove(ctx, func() (err error) {
+			b, err = q.answer(ctx, api.Runs)
+			return err
+		})
+		return b, err
+	})
+	if err != nil {
+		return err
+	}
+	defer free()
+	c.Writer.Header().Set("Cache-Control", "no-store")
+	return response.JSON(c, http.StatusOK, b)
+}
+
+func (q *promptQuery) answer(ctx context.Context, runs Records) ([]byte, error) {
+	read, err := q.read(ctx, runs)
+	if err != nil {
+		return nil, err
+	}
+	options := export.Options{LeftOut: q.leftOut}
+	if q.model != "" {
+		search := answerSearch{runs: runs, query: q, wanted: map[string]bool{}}
+		if options.Answers, err = search.in(ctx, read); err != nil {
+			return nil, err
+		}
+	}
+	p := export.Convert(read.Messages, q.format, options)
+	b := response.AppendString([]byte(`{"threadId":`), string(q.thread))
+	b = fmt.Appendf(b, `,"format":%q,"kept":%d,"omitted":%d,"pictures":[`, q.format, read.Kept, read.Omitted)
+	for i, id := range p.Pictures {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = response.AppendString(b, id)
+	}
+	if b = append(b, ']'); p.System != "" {
+		b = response.AppendString(append(b, `,"system":`...), p.System)
+	}
+	q.mark.ApplyToCopies(p.Messages, read.Messages)
+	lists := known.Parse(q.known)
+	b = lists.Append(append(b, `,"messages":`...), "messages", known.Values(p.Messages))
+	return append(lists.AppendToken(b), '}'), nil
+}
+
+// promptRead has the messages for a prompt, before their conversion.
+type promptRead struct {
+	projection.Rehydration
+	runs  []projection.ThreadRun // of the branch. The head is the last
+	bytes int                    // of the transcript
+}
+
+func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, err error) {
+	resultsHead := cmp.Or(q.resultsHead, q.head)
+	for _, id := range slices.Compact([]event.RunID{q.head, resultsHead}) {
+		switch run, err := runs.RunHead(ctx, id); {
+		case errors.Is(err, event.ErrRunDeleted), err == nil && run.ThreadID != q.thread:
+			return nil, event.ErrRunNotFound // a deleted run may have belonged to a thread that the caller may not read
+		case err != nil:
+			return nil, err
+		case run.Tail == 0: // it has no question yet
+			return nil, &event.OffsetOutOfRange{Offset: 1}
+		}
+	}
+	var later projection.Fold
+	if q.resultsAt != nil {
+		if later, _, err = runs.Fold(ctx, resultsHead, projection.KindTranscript, q.resultsAt, event.ScopeBranch); err != nil {
+			return nil, err
+		}
+	}
+	branch, release, err := runs.BranchTranscript(ctx, q.head, 1)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	selected := projection.ForPrompt(branch.Folds[0], later, q.maxChars, projection.EnvelopeFormat(q.format))
+	return &promptRead{selected, slices.Clone(branch.Runs), branch.Folds[0].Size()}, nil
+}

@@ -1,0 +1,50 @@
+package export
+
+import (
+	"cmp"
+	"encoding/json"
+	"strings"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// chatMembers are those that an assistant's message may have in a prompt. Servers add others to their answers, and reject
+// them when they come back.
+var chatMembers = strings.Fields(`role content name refusal tool_calls
+	reasoning reasoning_content reasoning_details reasoning_text reasoning_opaque reasoning_items thinking_blocks
+	encrypted_content extra_content thought_signature provider_specific_fields`)
+
+func chatPieces(value []byte) []json.RawMessage {
+	m := member(first(value, "body", "choices"), "message")
+	if m == nil {
+		m = member(first(first(value, "frames"), "choices"), "delta")
+	}
+	if len(textBody(member(m, "content"))) == 0 && first(m, "tool_calls") == nil {
+		return nil // providers reject an empty message
+	}
+	if member(m, "content") == nil {
+		m = with(m, "content", []byte("null"))
+	}
+	return []json.RawMessage{withText(only(m, chatMembers...), "role", "assistant")}
+}
+
+func chatShown(m json.RawMessage) ([]byte, []json.RawMessage) {
+	return textBody(member(m, "content")), objects(m, "tool_calls")
+}
+
+// chatAnswer returns the message of a restored turn.
+func chatAnswer(t turn) json.RawMessage {
+	if len(t.exchanges) == 0 {
+		return without(t.own.pieces[0], "tool_calls")
+	}
+	calls := make([]json.RawMessage, len(t.exchanges))
+	for i, e := range t.exchanges {
+		c := withText(without(t.own.calls[i], "index"), "id", e.id)
+		if custom := member(c, "custom"); scan.IsObject(custom) {
+			calls[i] = with(c, "custom", e.repairCustom(custom))
+		} else {
+			calls[i] = with(withText(c, "type", cmp.Or(text(c, "type"), "function")), "function", e.repair(member(c, "function")))
+		}
+	}
+	return with(t.own.pieces[0], "tool_calls", array(calls...))
+}
