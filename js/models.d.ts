@@ -102,7 +102,7 @@ export interface HistoryOptions {
  * Returns the branch of the conversation up to the run's question, in the form of an API. Each host gets the same.
  * It is the export of the cluster, so each call has a result, and ids that the provider would reject are changed. A note replaces the
  * attachments that `model` has rejected, also if the agent has caught the error. Without `model`, the refusals of all models count.
- * An answer without text and calls is left out.
+ * A picture that a model has made is in a message of the user, unless the model's own answer has it.
  * The calls of earlier runs have the results that this run has given them so far. `maxChars` does not count those.
  * If the run's answer to a question is `false`, `{ approved: false }` or a cancel, that call gets the result `{"status":"denied"}`.
  *

@@ -183,8 +183,8 @@ describe("the history", () => {
     ] },
     responses: { input: [
       { role: "system", content: "Be brief." }, { role: "user", content: [{ type: "input_text", text: "This one." }, { type: "input_image", image_url: url, detail: "auto" }] },
-      { role: "assistant", content: "I pay." }, { type: "function_call", call_id: id, name: "charge", arguments: '{"euros":5}' },
-      { type: "function_call_output", call_id: id, output: "paid" }, { role: "assistant", content: "Done." }, { role: "user", content: "Again." },
+      { type: "message", role: "assistant", content: "I pay." }, { type: "function_call", call_id: id, name: "charge", arguments: '{"euros":5}' },
+      { type: "function_call_output", call_id: id, output: "paid" }, { type: "message", role: "assistant", content: "Done." }, { role: "user", content: "Again." },
     ] },
     anthropic: { system: "Be brief.", messages: [
       { role: "user", content: [text("This one."), { type: "image", source: { type: "base64", media_type: "image/png", data: "AAAA" } }] },

@@ -141,7 +141,7 @@ class Copy {
   #attachments = new Map();
   /** The requests for attachments, by digest. @type {Map<string, Promise<void>>} */
   #loading = new Map();
-  /** @type {{ thread?: Lists & { chars: number }, branch?: Lists & { chars: number } }} */
+  /** @type {Record<string, (Lists & { chars: number }) | undefined>} */
   #last = {};
   /** An estimate of the size. */
   chars = 1024;
@@ -164,10 +164,11 @@ class Copy {
    * read returns the complete answer of a route. The caller owns it.
    * @param {string} path with a query
    * @param {Init | undefined} init
-   * @param {"thread" | "branch"} [scope] of its messages, if it has any
+   * @param {"thread" | "branch" | "prompt"} [scope] of its messages, if it has any
+   * @param {unknown[]} [atHand] messages of the thread that the caller has. Their attachments are not loaded
    * @returns {Promise<any>}
    */
-  async read(path, init, scope) {
+  async read(path, init, scope, atHand) {
     const had = scope && this.#last[scope];
     const query = `&attachmentMark=${this.#mark}${scope ? `&known=${had?.known ?? ""}` : ""}`;
     const { known, messagesKept, runIdsKept, ...answer } = await this.#nodes.json(path + query, init);
@@ -178,7 +179,23 @@ class Copy {
       this.#grow(chars - (this.#last[scope]?.chars ?? 0));
       this.#last[scope] = { known, messages: answer.messages, runIds: answer.runIds, chars };
     }
+    if (atHand) await this.#keepFrom(atHand, answer);
     return (await this.whole(answer, init)) ?? this.#nodes.json(path, init);
+  }
+
+  /**
+   * keepFrom takes the attachments that an answer needs from messages, the newest first.
+   * @param {unknown[]} messages
+   * @param {unknown} answer
+   */
+  async #keepFrom(messages, answer) {
+    const lacking = new Set(Array.from(JSON.stringify(answer).matchAll(this.#marks), ([, name]) => name).filter((name) => !this.#attachments.has(name)));
+    for (let at = messages.length - 1; at >= 0 && lacking.size > 0; at--) {
+      for (const text of attachmentsIn(messages[at])) {
+        const name = await digest(text);
+        if (lacking.delete(name)) this.keep(name, text);
+      }
+    }
   }
 
   /**
@@ -243,6 +260,16 @@ class Copy {
     const { attachments = {} } = await this.#nodes.json(path, init).catch(fallback({}, "not_found")); // an older node
     for (const name of names) if (attachments[name]) this.keep(name, attachments[name]);
   }
+}
+
+/**
+ * attachmentsIn returns the long texts in base64 that the strings of a JSON value have.
+ * @param {any} value
+ * @returns {string[]}
+ */
+function attachmentsIn(value) {
+  if (typeof value !== "string") return Object.values(value ?? {}).flatMap(attachmentsIn);
+  return value.length < attachmentChars ? [] : value.split(/[^A-Za-z0-9+/=]/).filter(({ length }) => length >= attachmentChars);
 }
 
 /**

@@ -14,7 +14,7 @@ const members = {
   "runs/*/lease": ["epoch"], "runs/*/place": [], "runs/*/records": ["records"], "runs/*/retry": ["runId"], "runs/*/wait": ["calls"],
   "runs/*/transcript": ["messages"], "schedules": ["schedules"], "schedules/*": ["scheduleId"], "search": ["hits"], "stats": ["runs"],
   "stream/*/jwks.json": ["keys"], "threads": ["threads"], "threads/*": ["threadId"], "threads/*/attachments": ["attachments"],
-  "threads/*/envelope": ["threadId"], "tickets": ["ticket"],
+  "threads/*/envelope": ["threadId"], "threads/*/prompt": ["threadId"], "tickets": ["ticket"],
 };
 
 /** The routes that can answer a POST with 204. */

@@ -1,6 +1,6 @@
 // The history of a branch: a run and the runs that it follows. All ids are those of the cluster.
 import { isApprovedBy } from "../conversation/questions.js";
-import { RunlogError, hasCode } from "../error.js";
+import { hasCode } from "../error.js";
 import { isStepRecord } from "../events.js";
 import { copiesOf } from "./copies.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
@@ -132,6 +132,9 @@ export async function readInput(nodes, hold) {
   return events[0].event.input;
 }
 
+/** The runs of a run's branch, if its host has read them. @type {WeakMap<Hold, string[]>} */
+export const branchRuns = new WeakMap();
+
 /**
  * readMessages returns the messages up to the question of a run.
  * @param {Nodes} nodes
@@ -140,22 +143,7 @@ export async function readInput(nodes, hold) {
  */
 export async function readMessages(nodes, hold) {
   const path = runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable");
-  const { messages } = await copiesOf(nodes).of(hold.threadId).read(path, { signal: hold.signal, patienceMs: Infinity }, "branch");
+  const { messages, runIds } = await copiesOf(nodes).of(hold.threadId).read(path, { signal: hold.signal, patienceMs: Infinity }, "branch");
+  if (firstRunOf(hold) === hold.runId) branchRuns.set(hold, runIds);
   return messages;
-}
-
-/**
- * readExport returns the messages up to the question of a run, in the form of a provider.
- * @param {Nodes} nodes
- * @param {Hold} hold
- * @param {"openai" | "anthropic"} format
- * @param {number} maxChars
- * @param {Position} [end] in place of the question
- * @returns {Promise<{ messages: Json[], system?: string }>}
- */
-export async function readExport(nodes, hold, format, maxChars, end = { runId: firstRunOf(hold), at: 1 }) {
-  const query = `head=${encodeURIComponent(end.runId)}&at=${end.at}&format=${format}&maxChars=${maxChars}&consistency=linearizable`;
-  const exported = await nodes.json(threadPath(hold.threadId, `/envelope?${query}`), { signal: hold.signal, patienceMs: Infinity });
-  if (exported.offset === undefined) throw new RunlogError("upgrade_pending", "the node is too old for historyFor. Upgrade all nodes");
-  return exported;
 }

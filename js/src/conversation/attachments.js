@@ -78,6 +78,16 @@ export async function readRejected({ earlierRecords, runId }, messages, model) {
 }
 
 /**
+ * readAhead reads the last run before this one. Usually `readRejected` then needs no request.
+ * @param {Steps} steps
+ * @param {Json[]} messages up to the question of the run
+ */
+export async function readAhead({ earlierRecords }, messages) {
+  if (!messages.slice(0, -1).some((message) => attachmentsOf(message).length > 0)) return;
+  for (const runId of (await earlierRecords.runIds()).slice(-1)) await callsOf(earlierRecords, runId);
+}
+
+/**
  * follow reads the earlier runs, back to one that got answers with all attachments.
  * @param {EarlierRecords} earlier
  * @param {Json[]} messages
@@ -89,7 +99,7 @@ async function follow(earlier, messages, newest, verdicts, model) {
   const runIds = await earlier.runIds(), all = new Set(runIds), runs = [];
   const spoken = new Map(messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]));
   for (const runId of runIds.reverse()) {
-    const made = await earlier.once(`calls ${runId}`, () => callsOf(earlier, runId));
+    const made = await callsOf(earlier, runId);
     const calls = made.filter(({ models }) => !model || models.length === 0 || models.includes(model)), works = calls.every(({ isAnswered }) => isAnswered);
     let end = spoken.get(runId) ?? -1;
     if (end < 0 || !works) {
@@ -105,7 +115,10 @@ async function follow(earlier, messages, newest, verdicts, model) {
 }
 
 /** @param {EarlierRecords} earlier @param {string} runId */
-async function callsOf(earlier, runId) {
+const callsOf = (earlier, runId) => earlier.once(`calls ${runId}`, () => readCalls(earlier, runId));
+
+/** @param {EarlierRecords} earlier @param {string} runId */
+async function readCalls(earlier, runId) {
   const calls = [], others = [];
   let hasFailed = false;
   for await (const record of earlier.of(runId)) {
@@ -126,7 +139,7 @@ async function callsOf(earlier, runId) {
  * @param {Json[]} messages the conversation
  * @param {Set<Json>} rejected
  */
-export function withNotes(prompt, messages, rejected, isExport = false) {
+export function withNotes(prompt, messages, rejected) {
   if (rejected.size === 0) return prompt;
   const known = messages.flatMap(attachmentsOf), samples = known.map(sampleOf);
   /** @type {Map<Json, Json | undefined>} */
@@ -136,19 +149,13 @@ export function withNotes(prompt, messages, rejected, isExport = false) {
     samples[at] = "";
     originals.set(part, known[at]);
   }
-  for (const message of isExport ? [] : messages) {
+  for (const message of messages) {
     const missing = attachmentsOf(message).filter((part) => samples[known.indexOf(part)]), bad = missing.find((part) => rejected.has(part));
     const converted = bad ? attachmentsOf(copyOf(message, messages, prompt)).filter((part) => !originals.get(part)) : [];
     converted.forEach((part, at) => originals.set(part, converted.length === missing.length ? missing[at] : bad));
   }
-  const texts = isExport ? rejectedTexts(known, rejected) : [];
-  /** @type {(part: any) => unknown} */
-  const noted = (part) => {
-    if (Array.isArray(part)) return part.map(noted);
-    if (typeof part === "string") return texts.reduce((rest, text) => rest.replaceAll(`]\n${text}`, `]\n${leftOut.text}`), part);
-    return rejected.has(originals.get(part) ?? {}) ? { ...leftOut } : part?.text ? { ...part, text: noted(part.text) } : part;
-  };
-  return prompt.map((message) => (message.role === "user" && message.content ? { ...message, content: noted(message.content) } : message));
+  const noted = (/** @type {Json} */ part) => (rejected.has(originals.get(part) ?? {}) ? { ...leftOut } : part);
+  return prompt.map((message) => (message.role === "user" && Array.isArray(message.content) ? { ...message, content: message.content.map(noted) } : message));
 }
 
 /** copyOf finds a message in a host's prompt by its text, or else by its place. @param {Json} message @param {...Json[]} lists */
@@ -157,22 +164,4 @@ function copyOf(message, ...lists) {
   const [alike, copies] = [known, asked].map((list) => list.filter((one) => partsOf(one).map(textOf).join("") === partsOf(message).map(textOf).join("")));
   const copy = copies.at(alike.indexOf(message) - alike.length) ?? (asked.length === known.length && asked[known.indexOf(message)]);
   return copy && copy !== asked.at(-1) ? copy : {};
-}
-
-/** @param {Json[]} known @param {Set<Json>} rejected */
-function rejectedTexts(known, rejected) {
-  const [kept, texts] = [false, true].map((verdict) => known.filter((part) => rejected.has(part) === verdict).flatMap(decoded));
-  return texts.filter((text) => text && !kept.some((other) => other.startsWith(text))).sort().reverse();
-}
-
-/** @param {Json} part */
-function decoded({ source }) {
-  try {
-    const [head = "", type] = /^data:([^,]*);base64,/.exec(source.value) ?? [];
-    if (!/^(text\/|application\/json)/i.test(type || source.mimeType)) return [];
-    const bytes = atob(source.value.slice(head.length).replaceAll("-", "+").replaceAll("_", "/").replaceAll("=", ""));
-    return [decodeURIComponent(escape(bytes))];
-  } catch {
-    return [];
-  }
 }

@@ -1,5 +1,7 @@
 // The step records of the earlier runs of a branch. They have what the conversation does not show.
+import { branchRuns } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
+import { mayNotReadSteps } from "../cluster/prompt.js";
 import { hasCode } from "../error.js";
 import { Cache } from "../platform/cache.js";
 import { perObject } from "../platform/per-object.js";
@@ -26,7 +28,8 @@ export class EarlierRecords {
 
   /** runIds returns the earlier runs, the oldest first. @returns {Promise<string[]>} */
   async runIds() {
-    const { runIds = [] } = await this.read(this.#hold.runId, "/transcript?scope=branch&at=0&messages=0");
+    const runIds = branchRuns.get(this.#hold) ?? (await this.read(this.#hold.runId, "/transcript?scope=branch&at=0&messages=0")).runIds ?? [];
+    branchRuns.set(this.#hold, runIds);
     return runIds.filter((/** @type {string} */ runId) => runId !== this.#hold.runId);
   }
 
@@ -60,7 +63,7 @@ export class EarlierRecords {
   read(runId, path) {
     return this.#nodes.json(runPath(runId, `${path}&consistency=linearizable`), { signal: this.#hold.signal, patienceMs: Infinity })
       .catch((error) => {
-        if (hasCode(error, "forbidden")) warnOnce("this host may not read the steps of earlier runs, so prompts lack their signatures and keep rejected attachments. Give it write for the whole thread");
+        if (hasCode(error, "forbidden")) warnOnce(mayNotReadSteps);
         return hasCode(error, "forbidden", "run_not_found", "run_deleted") ? {} : Promise.reject(error);
       });
   }

@@ -8,7 +8,7 @@ import { perObject } from "../platform/per-object.js";
 import { workingAgents } from "../runtime/working-agents.js";
 import { StepFailed } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
-import { objectsIn, textIn } from "./format.js";
+import { objectsIn } from "./format.js";
 /** @import { Json, Position, Scope, Steps } from "../types.js" */
 
 /**
@@ -25,8 +25,6 @@ import { objectsIn, textIn } from "./format.js";
 /** This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first state counts. */
 const states = /** @type {const} */ (["denied", "pending", "approved", "cancelled", "expired", "closed"]);
 
-const lateResult = "[An earlier tool call has now got its result.]";
-
 const readCallsOnce = perObject(readCalls);
 
 /**
@@ -39,11 +37,16 @@ export function earlierCallsOf(steps) {
   return steps.keep(() => calls);
 }
 
-/** @param {Steps} steps @returns {Promise<EarlierCall[]>} */
-async function readCalls(steps) {
+/** conversationOf returns the messages up to the question of a run. An agent of `serve` has them already. @param {Steps} steps */
+export async function conversationOf(steps) {
   const context = workingAgents.get(steps);
   await steps.ready();
-  const messages = objectsIn(context?.messages ?? (await steps.history()).messages), begun = steps.earlier.callIds;
+  return objectsIn(context?.messages ?? (await steps.history()).messages);
+}
+
+/** @param {Steps} steps @returns {Promise<EarlierCall[]>} */
+async function readCalls(steps) {
+  const messages = await conversationOf(steps), begun = steps.earlier.callIds;
   const isDenial = new Map(messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true]));
   const made = messages.filter(({ role }) => role === "assistant").reverse().map(({ toolCalls }) => objectsIn(toolCalls));
   const open = made.flat().filter(({ id }) => begun.has(id) || (isDenial.get(id) ?? true));
@@ -113,23 +116,4 @@ export async function settleCalls(steps, scope) {
     call.hasDenial = true;
   }
   if (calls.some(({ isDue, hasBegun }) => isDue || hasBegun)) return scope.step("history:results", () => steps.position());
-}
-
-/**
- * takeResults gives the calls of an export the results of a later, whole export. Results that were only shortened stay.
- * If the chat has gone on since a call, a note ends the export, because providers reject a prompt that ends with an answer.
- * @param {Json[]} exported
- * @param {Json[]} later
- */
-export function takeResults(exported, later) {
-  const idOf = (/** @type {Json} */ result) => result.tool_call_id ?? result.tool_use_id;
-  const resultsIn = (/** @type {Json[]} */ messages) => messages.flatMap((message) => [message, ...objectsIn(message.content)]).filter(idOf);
-  const results = new Map(resultsIn(later).map((result) => [idOf(result), result]));
-  for (const result of resultsIn(exported)) {
-    const newer = results.get(idOf(result)), [start, rest] = textIn(result.content).split(/ \[… \d+ characters cut\]/);
-    if (!newer || (rest !== undefined && textIn(newer.content).startsWith(start))) continue;
-    if (textIn(newer.content) !== start && exported.at(-1)?.role === "assistant") exported.push({ role: "user", content: [{ type: "text", text: lateResult }] });
-    delete result.is_error;
-    Object.assign(result, newer);
-  }
 }

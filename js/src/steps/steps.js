@@ -1,6 +1,7 @@
-import { readExport, readInput, readQuestion } from "../cluster/history.js";
+import { readInput, readQuestion } from "../cluster/history.js";
 import { jobsLevel, retriesLevel } from "../cluster/level.js";
 import { readRun } from "../cluster/nodes.js";
+import { readPrompt } from "../cluster/prompt.js";
 import { readRejected } from "../conversation/attachments.js";
 import { EarlierRecords } from "../conversation/earlier-records.js";
 import { isRestricted, needsOf, restricted } from "../conversation/questions.js";
@@ -161,13 +162,12 @@ export class Steps {
   }
 
   /**
-   * exported returns the conversation up to the question, in the form of a provider.
-   * @param {"openai" | "anthropic"} format
-   * @param {number} maxChars
-   * @param {Position} [end] in place of the question
+   * prompt returns the conversation up to the question, in the form of a provider.
+   * @param {import("../cluster/prompt.js").PromptQuery} query
+   * @param {Json[]} conversation the same as AG-UI messages
    */
-  exported(format, maxChars, end) {
-    return this.keep(() => readExport(this.#nodes, this.#hold, format, maxChars, end));
+  prompt(query, conversation) {
+    return readPrompt(this.#nodes, this.#hold, query, conversation);
   }
 
   /** history returns the messages, the questions and the answers with which the run has begun, as the log has them. */

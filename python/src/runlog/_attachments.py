@@ -30,25 +30,20 @@ class RejectedMessages(set[str]):
         super().__init__(conversation[file.at]["id"] for file in files if file.rejection)
         self.conversation, self.files = conversation, files
 
-    def with_notes(self, prompt: list[Any], note: Json = LEFT_OUT, *, is_export: bool = False) -> list[Any]:
+    def with_notes(self, prompt: list[Any], note: Json = LEFT_OUT) -> list[Any]:
         """Returns a prompt with notes in their place."""
         if not self:
             return prompt
-        unwanted, texts = self._find(prompt, is_export=is_export), self._texts() if is_export else []
+        unwanted = self._find(prompt)
 
         def noted(part: Any) -> Any:
             if isinstance(part, list):
                 return [*map(noted, part)]
-            if isinstance(part, str):
-                for text in texts:
-                    part = part.replace(f"]\n{text}", f"]\n{note['text']}")
-            elif isinstance(part, dict) and "text" in part:
-                return part | {"text": noted(part["text"])}
             return {**note} if id(part) in unwanted else part
 
         return [one | {"content": noted(one["content"])} if _parts_of(one) else one for one in prompt]
 
-    def _find(self, prompt: list[Any], *, is_export: bool) -> set[int]:
+    def _find(self, prompt: list[Any]) -> set[int]:
         """Returns the `id` of each rejected part. It finds them by their content, and equal ones by their order.
 
         A host can have resized or uploaded a file. Then it is among the unknown parts of the same message.
@@ -59,18 +54,12 @@ class RejectedMessages(set[str]):
             if file := next((one for one in reversed(missing) if one.name == name), None):
                 originals[id(part)] = file
                 missing.remove(file)
-        for bad in (file for file in missing if file.rejection and not is_export):
+        for bad in (file for file in missing if file.rejection):
             copy = _copy_of(self.conversation[bad.at], self.conversation, prompt)
             converted = [id(part) for part in attachments_of(copy) if id(part) not in originals]
             files = [file for file in missing if file.at == bad.at]
             originals |= {part: files[at] if len(files) == len(converted) else bad for at, part in enumerate(converted)}
         return {part for part, file in originals.items() if file.rejection}
-
-    def _texts(self) -> list[str]:
-        """Returns those of the rejected text files, each before its beginnings. One that was sent again stays."""
-        kept = [_decoded(file.part) for file in self.files if not file.rejection]
-        texts = sorted((_decoded(file.part) for file in self.files if file.rejection), reverse=True)
-        return [text for text in texts if text and not any(other.startswith(text) for other in kept)]
 
 
 def _copy_of(message: Json, conversation: Sequence[Json], prompt: list[Any]) -> object:
@@ -82,16 +71,6 @@ def _copy_of(message: Json, conversation: Sequence[Json], prompt: list[Any]) -> 
     if len(known) == len(asked):
         pairs += zip(known, asked, strict=True)
     return next((copy for one, copy in pairs if one is message and copy is not asked[-1]), None)
-
-
-def _decoded(part: Json) -> str:
-    """Returns the text of a text file, as the export has it."""
-    try:
-        head, _, data = part["source"]["value"].rpartition(";base64,")
-        is_text = re.match("text/|application/json", head[len("data:") :] or part["source"]["mimeType"], re.I)
-        return base64.urlsafe_b64decode(data + "==").decode() if is_text else ""
-    except (AttributeError, KeyError, TypeError, ValueError):
-        return ""
 
 
 def _parts_of(message: object) -> list[Any]:
@@ -143,12 +122,17 @@ def _content_of(part: object) -> str | None:
     return part if isinstance(part, str) else None
 
 
-def mark_of(execution: Execution, prompt: object, model: str | None) -> Json:
-    """Names the attachments of a prompt for its record. An unexpected model gets the notes of the expected ones."""
+def files_in(prompt: object) -> list[Json]:
+    """Returns the attachments of a prompt, with the text files of an export."""
     parts: list[Json] = []
     for part in (part for one in (prompt if isinstance(prompt, list) else [prompt]) for part in _parts_of(one)):
         parts += [part] if is_attachment(part) else [{"data": head} for head in _TEXT_FILE_HEAD.findall(_text_of(part))]
-    if parts:
+    return parts
+
+
+def mark_of(execution: Execution, prompt: object, model: str | None) -> Json:
+    """Names the attachments of a prompt for its record. An unexpected model gets the notes of the expected ones."""
+    if parts := files_in(prompt):
         others = () if model in execution.expected_models else sorted(execution.expected_models)
         return {"attachments": [*map(name_of, parts[-MAX_NAMES:])], "promptFor": [model, *others] if model else []}
     return {"textOnly": True} if any(map(attachments_of, execution.branch["messages"])) else {}
@@ -161,11 +145,18 @@ async def read_rejected(execution: Execution, messages: list[Json], model: str |
     newest = max((at for at, one in enumerate(messages) if one["role"] == "user"), default=0)
     files = [File(at, part, name_of(part)) for at, one in enumerate(messages) for part in attachments_of(one)]
     if files and files[0].at < newest:
-        await _follow(EarlierRecords(execution), messages, newest, Verdicts(messages, files), model)
+        await _follow(execution.shared(EarlierRecords), messages, newest, Verdicts(messages, files), model)
     if any(file.rejection and file.rejection.answers == 0 for file in files):
         run_id = execution.hold.run_id
         logger.warning("run %s leaves out attachments, because a provider has rejected a prompt with them", run_id)
     return RejectedMessages(messages, files)
+
+
+async def read_ahead(execution: Execution, messages: list[Json]) -> None:
+    """Reads the last run before this one. Usually `read_rejected` then needs no request."""
+    earlier = execution.shared(EarlierRecords)
+    if any(map(attachments_of, messages[:-1])) and (run_ids := await earlier.run_ids()):
+        await earlier.once(_calls_of, run_ids[-1])
 
 
 async def _follow(

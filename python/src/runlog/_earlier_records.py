@@ -8,6 +8,7 @@ from typing import Any
 
 from ._cluster._copies import Recent
 from ._cluster._nodes import Nodes, run_path
+from ._cluster._prompt import MAY_NOT_READ_STEPS
 from ._cluster._reading import members_of
 from ._errors import RunlogError
 from ._events import Json
@@ -22,11 +23,14 @@ class EarlierRecords:
 
     def __init__(self, execution: Execution) -> None:
         self._nodes, self._own = execution.nodes, execution.hold.run_id
+        self._run_ids: list[str] | None = execution.branch.get("runIds")
 
     async def run_ids(self) -> list[str]:
         """Returns the earlier runs, the oldest first."""
-        branch = await self.read(self._own, "/transcript", scope="branch", at=0, messages=0)
-        return [run_id for run_id in branch.get("runIds", ()) if run_id != self._own]
+        if self._run_ids is None:
+            branch = await self.read(self._own, "/transcript", scope="branch", at=0, messages=0)
+            self._run_ids = [*branch.get("runIds", ())]
+        return [run_id for run_id in self._run_ids if run_id != self._own]
 
     async def of(self, run_id: str) -> AsyncIterator[Json]:
         """Yields the contents of a run's records."""
@@ -49,10 +53,7 @@ class EarlierRecords:
             return await self._nodes.read(run_path(run_id, path), **query)
         except RunlogError as error:
             if error.code == "forbidden":
-                warn_once(
-                    "this host may not read the steps of earlier runs, so prompts lack their signatures and keep "
-                    "rejected attachments. Give it write for the whole thread"
-                )
+                warn_once(MAY_NOT_READ_STEPS)
             if error.code in ("forbidden", "run_not_found", "run_deleted"):
                 return {}
             raise

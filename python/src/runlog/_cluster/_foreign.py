@@ -36,6 +36,7 @@ _MEMBERS = {
     "threads": ["threads"],
     "threads/*": ["threadId"],
     "threads/*/envelope": ["threadId"],
+    "threads/*/prompt": ["threadId"],
     "tickets": ["ticket"],
 }
 """The JSON of a success has one of these members, in every version of runlog. Other routes may have any object."""

@@ -24,7 +24,7 @@ async def read_branch(nodes: Nodes, run_id: str, known: str | None = None) -> Js
 
 async def read_questions_before(nodes: Nodes, thread_id: str, run_id: str) -> list[Json]:
     """Returns the questions of the runs that a run follows."""
-    branch = await read_branch(nodes, run_id)
+    branch = await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch", messages=0)
     return _asked_by(branch["runIds"][:-1], await nodes.read(thread_path(thread_id), messages="false", limit=1))
 
 

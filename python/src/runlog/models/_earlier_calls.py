@@ -1,7 +1,6 @@
 """A run can end before the tool of a call has run, usually to ask for an approval. A later run gives the result."""
 
 import asyncio
-import re
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -14,12 +13,10 @@ from .._step import Step
 from .._steps._execution import Execution
 from .._steps._function_task import perform
 from .._steps._scopes import escape
-from ._wire import objects_in, text_of
+from ._wire import objects_in
 
 # This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first counts.
 _STATES = ("denied", "pending", "approved", "cancelled", "expired", "closed")
-_LATE_RESULT = "[An earlier tool call has now got its result.]"
-_CUT = re.compile(r" \[… \d+ characters cut\]")
 
 
 class EarlierCall(NamedTuple):
@@ -120,26 +117,6 @@ class EarlierCalls:
             call_id = next((id for id in call_ids if named in (id, as_sent(id))), None)
             found.append((call_id, _state_of(asked, answers.pop(asked["interruptId"], None))))
         return found
-
-
-def take_results(exported: list[Json], later: list[Json]) -> None:
-    """Gives the calls of an export the results of a later, whole export. Results that were only shortened stay.
-
-    If the chat has gone on since a call, a note ends the export: providers reject a prompt that ends with an answer.
-    """
-    results = _results_in(later)
-    for id, result in _results_in(exported).items():
-        start, *rest = _CUT.split(text_of(result.get("content")))
-        if id in results and not (rest and text_of(results[id].get("content")).startswith(start)):
-            if text_of(results[id].get("content")) != start and exported[-1]["role"] == "assistant":
-                exported.append({"role": "user", "content": [{"type": "text", "text": _LATE_RESULT}]})
-            result.pop("is_error", None)
-            result |= results[id]
-
-
-def _results_in(messages: list[Json]) -> dict[str, Json]:
-    parts = (part for message in messages for part in (message, *objects_in(message.get("content"))))
-    return {id: part for part in parts if (id := part.get("tool_call_id") or part.get("tool_use_id"))}
 
 
 def _state_of(asked: Json, answer: Json | None) -> str:

@@ -1,28 +1,20 @@
 """The conversation of a run, in the form that an SDK takes."""
 
-import json
-import mimetypes
-import re
-from collections.abc import Iterator
+import asyncio
+import hashlib
 from typing import Any, Literal, get_args
 
-from .._attachments import read_rejected
-from .._cluster._nodes import thread_path
-from .._earlier_records import EarlierRecords
-from .._errors import RunlogError
+from .._attachments import files_in, read_ahead, read_rejected
+from .._cluster._prompt import read_prompt
 from .._events import Json
 from .._run import Run
 from .._steps._execution import Execution
-from ._earlier_calls import EarlierCalls, take_results
-from ._originals import with_originals
-from ._prompt_forms import PROMPT_FORMS
+from ._earlier_calls import EarlierCalls
 from ._thinking import EarlierThinking, is_as_signed, without_thinking
-from ._wire import texts_of
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
 
 _MAX_CHARS = 10_000_000  # the most that a node gives
-_DATA_URL = re.compile(r"data:([^;,]*)[^,]*;base64,(.*)", re.DOTALL)
 
 
 async def history_for(
@@ -36,7 +28,8 @@ async def history_for(
     - `gemini`: `contents`, and a `config` with `system_instruction` if the conversation has instructions.
 
     Each call of a tool has a result. A note replaces an attachment that `model` has rejected, or without it any model.
-    With `max_chars`, the oldest messages are left out. An answer without text and calls always is.
+    With `max_chars`, the oldest messages are left out. A picture that a model has made is in a message of the user,
+    unless the model's own answer has it.
 
     The calls of earlier runs have the results that this run has given them so far. `max_chars` does not count those.
     If the run's answer to a question is `False`, `{"approved": False}` or a cancel, that call gets the result
@@ -57,105 +50,53 @@ async def history_for(
         raise TypeError(f"history_for takes the argument of an agent, not {type(run).__name__}")
     if model is not None and not (isinstance(model, str) and model):
         raise TypeError(f"model must be the name of a model, not {model!r}")
-    export = "anthropic" if format == "anthropic" else "openai"
-    envelope = await run._on_host(_read_export(run._execution, export, max_chars))
-    messages: list[Json] = envelope["messages"]
-    if rejected := await run._on_host(read_rejected(run._execution, run.messages, model)):
-        messages = rejected.with_notes(messages, is_export=True)
-    history, form = _in_form(format, messages, envelope.get("system")), PROMPT_FORMS[format]
-    if model:
-        restoring = with_originals(history[form.member], form, model, run.messages, EarlierRecords(run._execution))
-        history[form.member] = await run._on_host(restoring)
-    if format == "anthropic" and not (thinking and is_as_signed(history["messages"], run.messages)):
-        history["messages"] = without_thinking(history["messages"])
+    query = {"format": format, "maxChars": max_chars, "model": model}
+    prompt = await run._on_host(_read(run._execution, query, run.messages))
+    messages, system = prompt["messages"], prompt.get("system")
+    if prompt["omitted"] and all(one.get("role") in ("system", "developer") for one in messages):
+        raise ValueError(f"max_chars must be large enough for the newest message, not {max_chars}")
+    if format == "gemini":
+        return _for_gemini(messages, system)
+    if format == "anthropic" and not (thinking and is_as_signed(messages, run.messages)):
+        messages = without_thinking(messages)
     elif format == "anthropic":
         run._execution.shared(EarlierThinking).expect(run.messages)
-    return history
+    return {"input" if format == "responses" else "messages": messages} | ({"system": system} if system else {})
 
 
-async def _read_export(execution: Execution, format: str, max_chars: int) -> Json:
-    nodes, hold, end = execution.nodes, execution.hold, await execution.shared(EarlierCalls).settle()
-    path = thread_path(hold.thread_id, "/envelope")
-    envelope = await nodes.read(path, {"head": hold.first_run_id, "at": 1, "format": format, "maxChars": max_chars})
-    if "offset" not in envelope:  # the node has ignored `at`, so a new host would get the run's own answers
-        raise RunlogError("upgrade_pending", "history_for needs a newer version of runlog on the nodes")
-    if envelope["omitted"] and all(one["role"] in ("system", "developer") for one in envelope["messages"]):
-        raise ValueError(f"max_chars must be large enough for the newest message, not {max_chars}")
-    if end:
-        query = {"head": end["runId"], "at": end["at"], "format": format, "maxChars": _MAX_CHARS}
-        take_results(envelope["messages"], (await nodes.read(path, query))["messages"])
-    return envelope
+async def _read(execution: Execution, query: Json, conversation: list[Json]) -> Json:
+    """Returns the prompt with notes for the attachments that the model has rejected."""
+    nodes, hold, end = execution.nodes, execution.hold, await execution.shared(EarlierCalls).settle() or {}
+    query = query | {"head": hold.first_run_id, "resultsHead": end.get("runId"), "resultsAt": end.get("at")}
+    ahead = asyncio.create_task(read_ahead(execution, conversation))
+    try:
+        prompt = await read_prompt(nodes, hold.thread_id, query, conversation)
+        await ahead
+    finally:
+        ahead.cancel()
+        await asyncio.gather(ahead, return_exceptions=True)
+    shown = [_as_attachment(one) if one.get("id") in prompt["pictures"] else one for one in conversation]
+    rejected = await read_rejected(execution, shown if files_in(prompt["messages"]) else [], query["model"])
+    if places := [_place_of(shown[file.at], file.part) for file in rejected.files if file.rejection]:
+        return await read_prompt(nodes, hold.thread_id, query | {"leftOut": ",".join(places)}, conversation)
+    return prompt
 
 
-def _in_form(format: Format, messages: list[Json], system: str | None) -> Json:
-    if format == "responses":
-        return {"input": [item for message in messages for item in _items_of(message)]}
-    if format == "gemini":
-        return _for_gemini(messages)
-    return {"messages": messages} | ({"system": system} if system else {})
+def _as_attachment(activity: Json) -> Json:
+    """Returns the activity with a model's picture as the prompt shows it."""
+    source = {"type": "data", "value": activity["content"].get("url")}
+    return {"id": activity["id"], "role": "user", "content": [{"type": "image", "source": source}]}
 
 
-def _items_of(message: Json) -> Iterator[Json]:
-    content = message.get("content")
-    if message["role"] == "tool":
-        yield {"type": "function_call_output", "call_id": message["tool_call_id"], "output": content}
-    elif content:
-        yield {"role": message["role"], "content": content if isinstance(content, str) else [*map(_input_of, content)]}
-    for call in message.get("tool_calls", ()):
-        yield {"type": "function_call", "call_id": call["id"], **call["function"]}
+def _place_of(message: Json, part: Json) -> str:
+    """Names a part of a message for the node."""
+    at = next(at for at, one in enumerate(message["content"]) if one is part)
+    return f"{hashlib.sha256(message['id'].encode(errors='replace')).hexdigest()[:8]}.{at}"
 
 
-def _input_of(part: Json) -> Json:
-    match part["type"]:
-        case "text":
-            return {"type": "input_text", "text": part["text"]}
-        case "image_url":
-            return {"type": "input_image", "image_url": part["image_url"]["url"], "detail": "auto"}
-        case "file":
-            return {"type": "input_file", **part["file"]}
-    return {"type": "input_text", "text": "[audio, which this API does not take]"}
-
-
-def _for_gemini(messages: list[Json]) -> Json:
-    """The results for the calls of one answer must be in one message."""
-    instructions: list[str] = []
-    contents: list[Json] = []
-    names: dict[str, str] = {}  # of the tools, by the id of their call
-    previous = None
-    for message in messages:
-        role, content = message["role"], message.get("content")
-        if role in ("system", "developer"):
-            instructions += texts_of(content)
-            continue
-        parts: list[Json]
-        if role == "tool":
-            parts = [{"functionResponse": {"name": names[message["tool_call_id"]], "response": {"result": content}}}]
-        else:
-            parts = [{"text": content}] if isinstance(content, str) else [*map(_part_of, content or ())]
-        for call in message.get("tool_calls", ()):
-            name = names[call["id"]] = call["function"]["name"]
-            parts.append({"functionCall": {"name": name, "args": json.loads(call["function"]["arguments"])}})
-        if role != previous:
-            contents.append({"role": "model" if role == "assistant" else "user", "parts": []})
-        contents[-1]["parts"] += parts
-        previous = role
-    config = {"system_instruction": "\n\n".join(instructions)}
-    return {"contents": contents, "config": config} if instructions else {"contents": contents}
-
-
-def _part_of(part: Json) -> Json:
-    match part["type"]:
-        case "text":
-            return {"text": part["text"]}
-        case "input_audio":
-            audio = part["input_audio"]
-            return {"inlineData": {"mimeType": f"audio/{audio['format']}", "data": audio["data"]}}
-        case "image_url":
-            url, otherwise = part["image_url"]["url"], "image/jpeg"
-        case _ if "file_data" in part["file"]:
-            url, otherwise = part["file"]["file_data"], "application/pdf"
-        case _:
-            return {"text": "[a file that only OpenAI can read]"}
-    if found := _DATA_URL.fullmatch(url):
-        return {"inlineData": {"mimeType": found[1] or otherwise, "data": found[2]}}
-    return {"fileData": {"fileUri": url, "mimeType": mimetypes.guess_type(url.partition("?")[0])[0] or otherwise}}
+def _for_gemini(contents: list[Json], system: str | None) -> Json:
+    """Google's SDK for Python sends the value of a tool as `result`. The next prompt must begin like its last one."""
+    for part in (part for content in contents for part in content["parts"]):
+        if answer := part.get("functionResponse"):
+            answer["response"] = {"result": answer["response"]["output"]}
+    return {"contents": contents} | ({"config": {"system_instruction": system}} if system else {})

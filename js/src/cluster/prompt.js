@@ -1,0 +1,40 @@
+// The conversation up to the question of a run, which a node converts for the API of a provider.
+import { RunlogError, hasCode } from "../error.js";
+import { warnOnce } from "../warnings.js";
+import { copiesOf } from "./copies.js";
+import { firstRunOf } from "./history.js";
+import { isTransient, threadPath } from "./nodes.js";
+/** @import { Hold, Json, Nodes } from "../types.js" */
+
+/**
+ * @typedef {{ format: string, maxChars: number, model?: string, resultsHead?: string, resultsAt?: number, leftOut?: string }} PromptQuery
+ * @typedef {{ messages: Json[], system?: string, omitted: number, pictures: string[] }} Prompt
+ */
+
+/** So many answers of nodes without the route end the search for a newer node. */
+const mostOldNodes = 8;
+
+export const mayNotReadSteps = "this host may not read the steps of earlier runs, so prompts lack their signatures and keep rejected attachments. Give it write for the whole thread";
+
+/**
+ * readPrompt returns the answer of the node, with all attachments.
+ * @param {Nodes} nodes
+ * @param {Hold} hold
+ * @param {PromptQuery} query
+ * @param {Json[]} conversation its attachments are not downloaded
+ * @returns {Promise<Prompt>}
+ */
+export async function readPrompt(nodes, hold, query, conversation) {
+  const given = Object.entries({ head: firstRunOf(hold), ...query, consistency: "linearizable" }).filter(([, value]) => value !== undefined);
+  const path = threadPath(hold.threadId, `/prompt?${given.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&")}`);
+  let oldNodes = 0;
+  const repeat = (/** @type {RunlogError} */ failure) => isTransient(failure) || (failure.code === "not_found" && ++oldNodes < mostOldNodes);
+  try {
+    return await copiesOf(nodes).of(hold.threadId).read(path, { signal: hold.signal, patienceMs: Infinity, repeat }, "prompt", conversation);
+  } catch (error) {
+    if (hasCode(error, "not_found")) throw new RunlogError("upgrade_pending", "the nodes are too old for historyFor. Upgrade all nodes", { cause: error });
+    if (!hasCode(error, "forbidden") || !query.model) throw error;
+    warnOnce(mayNotReadSteps);
+    return readPrompt(nodes, hold, { ...query, model: undefined }, conversation);
+  }
+}
