@@ -1,5 +1,6 @@
 // The habits of real providers, in both languages, and with the hosts of e089cd4c.
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
 import { resumeResponse, toModelMessages, toUIMessages } from "@runlog/client/ai-sdk";
 import { cluster, recordsOf } from "./stage.js";
@@ -78,7 +79,7 @@ for (const [language, player] of Object.entries(startPlayers())) {
     });
 
     it("joins a long stream of unknown deltas, so that its record fits", async () => {
-      const chunks = Array.from({ length: 500 }, (_, at) => ({ ...chunk({ content: "a" }), trace: `${at}`.repeat(400) }));
+      const chunks = Array.from({ length: 500 }, (_, at) => ({ ...chunk({ content: "a" }), trace: createHash("shake128", { outputLength: 800 }).update(`${at}`).digest("base64") }));
       const { first } = await play([streamed("openai", chunks)], player), got = framesIn(first.replies[0].body);
       assert.deepEqual([got.length < 5, got.map(({ choices }) => choices[0].delta.content).join("")], [true, "a".repeat(500)]);
     });

@@ -4,6 +4,7 @@ import process from "node:process";
 import { after, describe, it } from "node:test";
 import { callsIn, readAnswer, rebuilt } from "../../js/src/models/answer.js";
 import { readRequest } from "../../js/src/models/request.js";
+import { unpacked } from "../../js/src/models/sent.js";
 import { startMock } from "./mock.js";
 
 const mock = await startMock();
@@ -30,7 +31,7 @@ async function read(format, stream, size = () => Infinity) {
   const response = new Response(ReadableStream.from(chunks), { headers: { "content-type": "text/event-stream" } });
   const answer = JSON.parse(JSON.stringify(await readAnswer(request, response, { key: "k", usage: (usage) => (heard.usage = usage) }, speaker)));
   heard.calls = callsIn(request, answer).map(({ name, args }) => ({ name, args: JSON.parse(args) }));
-  return { answer, heard, again: rebuilt(request, answer).events.join("") };
+  return { answer, heard, again: (await rebuilt(request, answer)).events.join("") };
 }
 
 async function generated(format, random) {
@@ -70,7 +71,7 @@ for (const format of Object.keys(requests)) {
         const random = randomOf(seed), { stream } = await generated(format, randomOf(1 + (seed % 3)));
         const damage = (name, value) => (name !== "" && random(150) === 0 ? structuredClone(values[random(values.length)]) : value);
         const damaged = stream.replace(/^data: (\{[^\r\n]*)/gm, (_, json) => `data: ${JSON.stringify(JSON.parse(json, damage))}`);
-        await read(format, damaged).catch((error) => assert.doesNotMatch(error.stack ?? "", /at rebuilt/, `seed ${seed}: ${error.stack}`));
+        await read(format, damaged).catch((error) => assert.doesNotMatch(error.stack ?? "", /at (async )?rebuilt/, `seed ${seed}: ${error.stack}`));
       }
     });
   });
@@ -110,6 +111,11 @@ describe("real servers", () => {
     const item = { type: "message", content: [{ type: "output_text", text: "a" }] };
     const { heard } = await read("responses", sse({ type: "response.output_item.done", output_index: 0, item }, { type: "response.incomplete", response: { output: [] } }));
     assert.equal(heard.TEXT, "a");
+  });
+
+  it("repeat the instructions, which the record must lack", async () => {
+    const { answer } = await read("responses", (await generated("responses", randomOf(1))).stream);
+    assert.doesNotMatch(JSON.stringify([answer, await unpacked(answer.sent, answer.frames)]), /Be brief/);
   });
 
   it("block a prompt", async () => {

@@ -4,7 +4,7 @@
 export const framesIn = (body) => (/^\s*[[{]/.test(body) ? [JSON.parse(body)].flat() : body.split(/\r?\n/).filter((line) => /^data: ?\{/.test(line)).map((line) => JSON.parse(line.slice("data:".length))));
 
 /** What a stream need not repeat: padding, counters, and what Responses echoes of its request. */
-const bookkeeping = /^[^/]*(\/response)?\/(obfuscation|p|created|createTime|sequence_number|choices\/\d+\/delta\/token_id|instructions|tools|tool_choice|text|input|prompt|metadata)(\/|$)/;
+const bookkeeping = /^[^/]*(\/response)?\/(obfuscation|p|created|createTime|sequence_number|instructions|tools|tool_choice|text|input|prompt|metadata)(\/|$)/;
 
 /** valuesIn returns all values of a body by their places, in their order. */
 function valuesIn(body) {

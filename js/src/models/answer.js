@@ -15,7 +15,7 @@ import { done, framesOf } from "./sse.js";
  * @property {Record<string, string>} headers
  * @property {Json} [body] of an answer without a stream
  * @property {Json[]} [frames] of a stream, joined
- * @property {unknown} [sent] the stream as it came, packed. Without it, the stream is rebuilt from `frames`
+ * @property {string} [sent] the stream as it came, packed. Without it, the stream is rebuilt from `frames`
  * @property {string[]} [echoed] the members that have repeated the request, and are null
  * @property {string} [signedWith] for Anthropic: the digest of the system prompt and the tools
  * @property {true} [textOnly] the prompt had no attachment
@@ -76,7 +76,7 @@ export async function readAnswer(request, response, step, speaker, taken = new S
   if (echoed.length > 0) answer.echoed = echoed;
   setEchoes([body, ...sent.frames.map((frame) => frame.response)], echoed, {});
   if (!answer.frames || hasNewIds || canonical(sent.frames) === canonical(streamOf(request, answer.frames))) return answer;
-  return { ...answer, sent: packed(sent.frames, answer.frames) };
+  return { ...answer, sent: await packed(sent.frames, answer.frames) };
 }
 
 /**
@@ -174,11 +174,11 @@ export const callsIn = (request, answer) => request.format.callsOf(bodyOf(reques
  * rebuilt returns the body that the library gets.
  * @param {ModelRequest} request
  * @param {Answer} stored
- * @returns {{ json: string } | { events: string[] }}
+ * @returns {Promise<{ json: string } | { events: string[] }>}
  */
-export function rebuilt(request, stored) {
+export async function rebuilt(request, stored) {
   const { body, frames, sent, echoed = [] } = stored.echoed ? structuredClone(stored) : stored;
-  const stream = frames && (sent ? unpacked(sent, frames) : streamOf(request, frames));
+  const stream = frames && (sent ? await unpacked(sent, frames) : streamOf(request, frames));
   setEchoes(stream?.map(({ response }) => response) ?? [body], echoed, request.body);
   return stream && !request.isList ? { events: request.format.eventsOf(stream) } : { json: JSON.stringify(stream ?? body) };
 }

@@ -20,8 +20,8 @@ export const chat = {
     .map(({ role, content, tool_call_id }) => (role === "user" ? { asks: textIn(content) } : { answers: tool_call_id, result: textIn(content) })),
   joiner: () => new ChunkJoiner(),
   deltas: {
-    grows: /^\.choices\.(text|logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$/,
-    counts: /^\.(obfuscation|p|created|usage|choices\.delta\.token_id)$/,
+    grows: /^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$/,
+    counts: /^\.(obfuscation|p|created|usage)$/,
     lanes: /^\.choices(\.delta\.tool_calls)?\.index$/,
     says: /^\.choices\.(?!\w*(finish_reason|filter_results))/,
   },

@@ -174,12 +174,19 @@ export class ModelCall {
     const isNews = answer.background ? answer.background.hasEnded : !this.#request.retrieves;
     const calls = (isNews ? callsIn(this.#request, answer) : []).map((call) => ({ ...call, args: parsed(call.args), isSilent: this.#isSilent }));
     for (const call of calls) pairingOf(this.#steps).add(call);
-    await finishExtras(this.#steps, this.#request, answer).then(() => expectCalls(this.#scope, calls)).finally(this.#scope.keepRun());
+    const body = await this.#prepare(answer, calls).finally(this.#scope.keepRun());
     if (this.#setup) continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer), answer.signedWith ?? this.#setup);
     if (answer.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, answer));
-    const body = rebuilt(this.#request, answer);
     if ("events" in body) return this.#write(body.events, answer.headers);
     this.#respond(new Response(body.json, { headers: { ...answer.headers, "content-type": "application/json" } }));
+  }
+
+  /** prepare returns the body when the library may get it. @param {Answer} answer @param {import("./tools.js").Call[]} calls */
+  async #prepare(answer, calls) {
+    await finishExtras(this.#steps, this.#request, answer);
+    const body = await rebuilt(this.#request, answer);
+    await expectCalls(this.#scope, calls);
+    return body;
   }
 
   /** fail gives the library the failure as it is stored. Other errors say that the run has stopped. @param {unknown} error */

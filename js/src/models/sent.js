@@ -18,11 +18,11 @@ const labels = /\.(role|id|type|index|format|channel|closed|thought)$/;
 /** The only member of a reference. It has the path of an equal value in the joined answer. */
 const reference = "runlog.same";
 
-/** A shorter value is no longer than its reference. */
-const shortChars = 50;
+/** The compression takes care of shorter values. */
+const shortChars = 300;
 
-/** A stream that adds more to its record is rebuilt from the joined answer. */
-const mostBytes = 400_000;
+/** A stream that adds more to its record, before or after the compression, is rebuilt from the joined answer. */
+const mostChars = 4_000_000, mostBytes = 300_000;
 
 /** Sent collects the frames of one stream. */
 export class Sent {
@@ -86,35 +86,34 @@ function joinParts(parts) {
 }
 
 /**
- * packed returns the stored form of a stream, unless it has none. A frame is stored as its changes to the frame before it:
- * the members that are new, and then the names of those that are gone.
+ * packed returns the stored form of a stream, unless it has none. Frames repeat most of each other, so they are compressed.
  * @param {Json[]} sent
  * @param {Json[]} joined
  */
-export function packed(sent, joined) {
-  if (JSON.stringify(sent).includes(`"${reference}":`)) return undefined;
+export async function packed(sent, joined) {
+  if (!globalThis.CompressionStream || JSON.stringify(sent).includes(`"${reference}":`)) return undefined;
   /** @type {Map<string, Array<string | number>>} */
   const paths = new Map();
   mapLong(joined, [], (json, path) => void paths.set(json, path));
-  const changes = sent.map((frame, at) => {
-    const before = sent[at - 1] ?? {}, isNew = (/** @type {string} */ name) => !Object.hasOwn(before, name) || JSON.stringify(frame[name]) !== JSON.stringify(before[name]);
-    return [Object.fromEntries(Object.entries(frame).filter(([name]) => isNew(name))), ...Object.keys(before).filter((name) => !Object.hasOwn(frame, name)).sort()];
-  });
-  const stored = mapLong(changes, [], (json) => (paths.has(json) ? { [reference]: paths.get(json) } : undefined));
-  return new TextEncoder().encode(JSON.stringify(stored)).length <= mostBytes ? stored : undefined;
+  const text = JSON.stringify(mapLong(sent, [], (json) => (paths.has(json) ? { [reference]: paths.get(json) } : undefined)));
+  if (text.length > mostChars) return undefined;
+  const bytes = new Uint8Array(await through(new CompressionStream("deflate"), text).arrayBuffer());
+  return bytes.length <= mostBytes ? btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) : undefined;
 }
 
 /**
  * unpacked returns the frames that `packed` has got.
- * @param {unknown} stored
+ * @param {string} stored
  * @param {Json[]} joined
- * @returns {Json[]}
+ * @returns {Promise<Json[]>}
  */
-export function unpacked(stored, joined) {
-  const changes = JSON.parse(JSON.stringify(stored), (_, value) => value?.[reference]?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined) ?? value);
-  let frame = {};
-  return changes.map((/** @type {any[]} */ [members, ...gone]) => (frame = Object.fromEntries(Object.entries({ ...frame, ...members }).filter(([name]) => !gone.includes(name)))));
+export async function unpacked(stored, joined) {
+  const text = await through(new DecompressionStream("deflate"), Uint8Array.from(atob(stored), (char) => char.charCodeAt(0))).text();
+  return JSON.parse(text, (_, value) => value?.[reference]?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined) ?? value);
 }
+
+/** @type {(transform: any, content: any) => Response} */
+const through = (transform, content) => new Response(new Response(content).body?.pipeThrough(transform));
 
 /**
  * mapLong copies JSON, and replaces the long values for which a function returns something.

@@ -20,6 +20,7 @@ from runlog.models import DurableTransport, ModelError, history_for
 from runlog.models._answer import Reception, calls_in, reply_of
 from runlog.models._display import Display
 from runlog.models._request import ModelRequest, model_request
+from runlog.models._sent import unpacked
 from stage import Stage
 
 SEEDS = range(int(os.environ.get("STREAM_SEEDS", 8)))
@@ -111,7 +112,7 @@ def test_readers_get_all_and_the_record_is_small(format: str) -> None:
         assert [(call.name, json.loads(call.arguments)) for call in calls_in(request, stored)] == content.calls
         choices = len(stored["frames"][0].get("choices", [0]))
         assert "'logprob'" in str(stored) or len(to_bytes(stored)) <= 3 * choices * len(to_bytes(content)) + 2000
-        assert "secret" not in str(stored)
+        assert "secret" not in str([stored, "sent" in stored and unpacked(stored["sent"], stored["frames"])])
         assert receive(request, reply_of(request, stored).content, rng) == stored
 
 

@@ -16,10 +16,10 @@ class Chat(Wire):
 
     name, provider, last_event = "chat", "openai", "[DONE]"
     deltas = DeltaForm(
-        grows=r"^\.choices\.(text|logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal"
+        grows=r"^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal"
         r"|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$",
         says=r"^\.choices\.(?!\w*(finish_reason|filter_results))",
-        counts=r"^\.(obfuscation|p|created|usage|choices\.delta\.token_id)$",
+        counts=r"^\.(obfuscation|p|created|usage)$",
         lanes=r"^\.choices(\.delta\.tool_calls)?\.index$",
     )
 

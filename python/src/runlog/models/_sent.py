@@ -1,10 +1,11 @@
 """A stream as the provider has sent it. Only deltas of a known form are joined. All other frames stay as they came."""
 
+import base64
 import functools
-import itertools
 import json
 import operator
 import re
+import zlib
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
@@ -13,8 +14,9 @@ from .._events import Json
 _LABELS = r"\.(role|id|type|index|format|channel|closed|thought)$"  # servers repeat these beside each delta
 _NOTHING = "(?!)"
 _REFERENCE = "runlog.same"  # the only member of a reference. It has the path of an equal value in the joined answer
-_SHORT = 50  # a shorter value is no longer than its reference
-_MAX_BYTES = 400_000  # a stream that adds more to its record is rebuilt from the joined answer
+_SHORT = 300  # the compression takes care of shorter values
+# A stream that adds more to its record, before or after the compression, is rebuilt from the joined answer.
+_MAX_CHARACTERS, _MAX_BYTES = 4_000_000, 300_000
 
 _Path = list[str | int]
 
@@ -111,35 +113,23 @@ def _join_parts(parts: list[Any]) -> None:
             parts[at - 1]["text"] += parts.pop(at)["text"]
 
 
-def packed(sent: list[Json], joined: list[Json]) -> Any:
-    """Returns the stored form of a stream, or None if it has none.
-
-    A frame is stored as its changes to the frame before it: the members that are new, and the names of those that are
-    gone.
-    """
+def packed(sent: list[Json], joined: list[Json]) -> str | None:
+    """Returns the stored form of a stream, if it has one. Frames repeat most of each other, so they are compressed."""
     paths: dict[str, _Path] = {}
     _map_long(joined, [], paths.__setitem__)
-    changes = [_changes(before, frame) for before, frame in itertools.pairwise([{}, *sent])]
-    stored = _map_long(changes, [], lambda text, _: text in paths and {_REFERENCE: paths[text]})
-    is_usable = f'"{_REFERENCE}":' not in json.dumps(sent) and len(json.dumps(stored)) <= _MAX_BYTES
-    return stored if is_usable else None
+    text = json.dumps(_map_long(sent, [], lambda long, _: long in paths and {_REFERENCE: paths[long]}))
+    if len(text) > _MAX_CHARACTERS or f'"{_REFERENCE}":' in json.dumps(sent):
+        return None
+    return base64.b64encode(data).decode() if len(data := zlib.compress(text.encode())) <= _MAX_BYTES else None
 
 
-def unpacked(stored: Any, joined: Any) -> list[Json]:
+def unpacked(stored: str, joined: Any) -> list[Json]:
     """Returns the frames that `packed` has got."""
 
     def resolved(value: Json) -> Any:
         return functools.reduce(operator.getitem, value[_REFERENCE], joined) if _REFERENCE in value else value
 
-    frames: list[Json] = [{}]
-    for members, *gone in json.loads(json.dumps(stored), object_hook=resolved):
-        frames.append({name: value for name, value in (frames[-1] | members).items() if name not in gone})
-    return frames[1:]
-
-
-def _changes(before: Json, frame: Json) -> list[Any]:
-    new = {name: value for name, value in frame.items() if name not in before or before[name] != value}
-    return [new, *sorted(before.keys() - frame.keys())]
+    return [*json.loads(zlib.decompress(base64.b64decode(stored)), object_hook=resolved)]
 
 
 def _map_long(value: Any, path: _Path, replacement: Callable[[str, _Path], Any]) -> Any:
