@@ -22,6 +22,9 @@ func chatPieces(value []byte) []json.RawMessage {
 	if len(textBody(member(m, "content"))) == 0 && first(m, "tool_calls") == nil {
 		return nil // providers reject an empty message
 	}
+	if first(m, "executed_tools") != nil {
+		return nil // a message has no place for built-in tools, but the export has them as calls
+	}
 	if member(m, "content") == nil {
 		m = with(m, "content", []byte("null"))
 	}

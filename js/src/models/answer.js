@@ -178,7 +178,7 @@ export const callsIn = (request, answer) => request.format.callsOf(bodyOf(reques
  */
 export async function rebuilt(request, stored) {
   const { body, frames, sent, echoed = [] } = stored.echoed ? structuredClone(stored) : stored;
-  const stream = frames && (sent ? await unpacked(sent, frames) : streamOf(request, frames));
+  const stream = frames && (sent && "DecompressionStream" in globalThis ? await unpacked(sent, frames) : streamOf(request, frames));
   setEchoes(stream?.map(({ response }) => response) ?? [body], echoed, request.body);
   return stream && !request.isList ? { events: request.format.eventsOf(stream) } : { json: JSON.stringify(stream ?? body) };
 }

@@ -1,5 +1,6 @@
 // A stream as the provider has sent it. Only deltas of a known form are joined. All other frames stay as they came.
 import { isObject } from "../json.js";
+import { fromBase64, toBase64 } from "../values.js";
 /** @import { Json } from "../types.js" */
 
 /**
@@ -98,7 +99,7 @@ export async function packed(sent, joined) {
   const text = JSON.stringify(mapLong(sent, [], (json) => (paths.has(json) ? { [reference]: paths.get(json) } : undefined)));
   if (text.length > mostChars) return undefined;
   const bytes = new Uint8Array(await through(new CompressionStream("deflate"), text).arrayBuffer());
-  return bytes.length <= mostBytes ? btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) : undefined;
+  return bytes.length <= mostBytes ? toBase64(bytes) : undefined;
 }
 
 /**
@@ -108,7 +109,7 @@ export async function packed(sent, joined) {
  * @returns {Promise<Json[]>}
  */
 export async function unpacked(stored, joined) {
-  const text = await through(new DecompressionStream("deflate"), Uint8Array.from(atob(stored), (char) => char.charCodeAt(0))).text();
+  const text = await through(new DecompressionStream("deflate"), fromBase64(stored)).text();
   return JSON.parse(text, (_, value) => value?.[reference]?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined) ?? value);
 }
 
