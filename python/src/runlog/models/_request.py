@@ -31,8 +31,10 @@ _SHORTEST_SECRET = 8
 _UUID = r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}"  # its parts need not have a digit
 _WORD_WITH_DIGIT = re.compile(rf"{_UUID}|(?<![0-9A-Za-z])[A-Za-z]*[0-9][0-9A-Za-z]*")
 # A time of day, also with its ISO date, or the seconds or milliseconds since 1970.
+# The first digit stands before the alternatives, so that the search passes quickly over the base64 of pictures.
 _TIME = re.compile(
-    r"\d{4}-\d\d-\d\d[T ](?=\d\d:)|\d\d?(?::\d\d){1,2}(?:\.\d+)?|(?<![\d.])[12]\d{9}(?:\d{3})?(?:\.\d+)?(?!\d)"
+    r"\d(?=[\d:])(?:\d{3}-\d\d-\d\d[T ](?=\d\d:)|\d?(?::\d\d){1,2}(?:\.\d+)?"
+    r"|(?<=[12])(?<![\d.].)\d{9}(?:\d{3})?(?:\.\d+)?(?!\d))"
 )
 
 
