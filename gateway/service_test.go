@@ -18,6 +18,10 @@ func TestService(t *testing.T) {
 	links, _ := h.must(200, "GET", "/", "").json(t, "links").(map[string]any)
 	paths, _ := h.must(200, "GET", "/openapi.json", "").json(t, "paths").(map[string]any)
 	for name, path := range links {
+		if name == "python" { // the name of the wheel has the version
+			h.must(200, "GET", path.(string), "")
+			path = "/python/{file}"
+		}
 		if paths[path.(string)] == nil {
 			t.Errorf("the link %s leads to %s, which is no path of the API", name, path)
 		}
