@@ -77,7 +77,7 @@ type serveCmd struct {
 
 	IndexSize uint64 `help:"Size of the search index in MiB above which the node drops the words of the oldest archived runs. Searches then read these words from the archive. Default: ${default}." default:"1024" placeholder:"MIB"`
 
-	HoldLevel bool `help:"Keep the cluster at its level after an upgrade, so that you can go back. New features wait until no node has this flag."`
+	HoldLevel bool `help:"Keep new features off after an upgrade, so that you can go back to the earlier version. The cluster's level rises when no node has this flag."`
 
 	DiskLow  uint64 `help:"Free space in MiB below which the disk is low. If the disks of too many nodes are low, appends are rejected. Default: ${default}." default:"1024" placeholder:"MIB"`
 	DiskFull uint64 `help:"Free space in MiB below which the disk is full. The node then closes its files and waits for space. Default: ${default}." default:"512" placeholder:"MIB"`
