@@ -6,11 +6,14 @@ export const framesIn = (body) => (/^\s*[[{]/.test(body) ? [JSON.parse(body)].fl
 /** What a stream need not repeat: padding, counters, and what Responses echoes of its request. */
 const bookkeeping = /^[^/]*(\/response)?\/(obfuscation|p|created|createTime|sequence_number|instructions|tools|tool_choice|text|input|prompt|metadata)(\/|$)/;
 
+/** The lists that the next delta continues. Their items keep their order, but not their indexes. */
+const continued = /\/(parts|logprobs(\/content)?)$/;
+
 /** valuesIn returns all values of a body by their places, in their order. */
 function valuesIn(body) {
   const places = new Map();
   const visit = (value, path) => {
-    if (Array.isArray(value)) value.forEach((item, at) => visit(item, `${path}/${item?.index ?? (path.endsWith("/parts") ? 0 : at)}`));
+    if (Array.isArray(value)) value.forEach((item, at) => visit(item, `${path}/${item?.index ?? (continued.test(path) ? 0 : at)}`));
     else if (value && typeof value === "object") for (const name in value) visit(value[name], `${path}/${name}`);
     else if (!bookkeeping.test(path)) (places.get(path) ?? places.set(path, []).get(path)).push(value);
   };
