@@ -91,8 +91,11 @@ func ParseGrants(raw []byte) ([]Grant, error) {
 		if member, unknown := strings.CutPrefix(err.Error(), "json: unknown field "); unknown {
 			return nil, fmt.Errorf("have the unknown member %s; a grant has may, and prefix, thread, run or stream. It can have runs, with agent, onBusy, limit, priority and metadata", member)
 		}
-		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && strings.HasPrefix(wrong.Field, "runs") {
-			return nil, fmt.Errorf("have a wrong type in %s", wrong.Field)
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			// From Go 1.27 on, the path begins with the index of the grant.
+			if member := strings.TrimLeft(wrong.Field, "0123456789."); strings.HasPrefix(member, "runs") {
+				return nil, fmt.Errorf("have a wrong type in %s", member)
+			}
 		}
 		return nil, errors.New("must be an array of grants, such as [{\"may\":[\"read\"],\"prefix\":\"acme:\"}]")
 	}
