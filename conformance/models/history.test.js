@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { it } from "node:test";
-import { cluster, play, recordsOf } from "./stage.js";
+import { cluster, mock, play, recordsOf } from "./stage.js";
 import { runlog } from "@runlog/client";
-import { createDurableFetch, historyFor } from "@runlog/client/models";
+import { createDurableFetch, durableFetch, historyFor } from "@runlog/client/models";
 
 const model = "m", question = (content) => ({ messages: [{ id: crypto.randomUUID(), role: "user", content }] });
 const hello = () => Response.json({ choices: [{ message: { role: "assistant", content: "Hello.", reasoning: "own" } }] });
@@ -92,6 +92,18 @@ it("a retry and the run after it get an answer whose record refers to its events
   await log.result((await log.retry(failing)).runId);
   await log.result(await turn());
   assert.deepEqual(prompts.map((prompt) => prompt.split('"own"').length - 1), [0, 1, 2]);
+});
+
+it("thinking is sent only with its system prompt, also if the agent trims its messages", async (t) => {
+  const log = runlog(cluster.url), agent = crypto.randomUUID(), claude = mock.script({ turns: [{ reasoning: "Hm.", text: "Done." }] });
+  void log.serve(async (run) => {
+    run.messages.splice(0, run.messages.length - 1);
+    const body = JSON.stringify({ model, max_tokens: 9, system: run.input.system, ...(await historyFor(run, "anthropic")) });
+    await (await durableFetch(`${claude.url}/v1/messages`, { method: "POST", body })).text();
+  }, { agent });
+  t.after(() => log.close());
+  for (const system of ["Be brief.", "Be brief.", "Be kind."]) await log.result((await log.ask({ ...question("Go."), system }, { agent, threadId: agent })).runId);
+  assert.deepEqual(claude.requests.map(({ body }) => JSON.stringify(body).split('"signature"').length - 1), [0, 1, 0]);
 });
 
 /** historyWith returns the outcome of a run whose requests for a prompt get the answers of `refuse`, if it has one. */

@@ -39,9 +39,9 @@ export function earlierCallsOf(steps) {
 
 /** conversationOf returns the messages up to the question of a run. An agent of `serve` has them already. @param {Steps} steps */
 export async function conversationOf(steps) {
-  const context = workingAgents.get(steps);
+  const given = workingAgents.get(steps);
   await steps.ready();
-  return objectsIn(context?.messages ?? (await steps.history()).messages);
+  return objectsIn(given ?? (await steps.history()).messages);
 }
 
 /** @param {Steps} steps @returns {Promise<EarlierCall[]>} */

@@ -6,7 +6,7 @@ import { digest } from "../platform/digest.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { conversationOf, settleCalls } from "./earlier-calls.js";
 import { frameworks } from "./frameworks.js";
-import { expectThinking, hasAllThinking, hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
+import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
 /** @import { PromptQuery } from "../cluster/prompt.js" */
 /** @import { Json, Steps } from "../types.js" */
 
@@ -32,8 +32,7 @@ export async function historyFor(run, api, options) {
     throw wrong("maxChars", "large enough for the newest message", maxChars);
   }
   if (api === "anthropic" && hasThinking(prompt.messages)) {
-    const whole = hasAllThinking(conversation, prompt.messages) ? conversation : (await run.history()).messages; // an agent can trim run.messages
-    if (withThinking && (await isAsSigned(prompt.messages, whole))) expectThinking(steps, prompt.messages, whole);
+    if (withThinking && (await isAsSigned(prompt.messages, conversation))) expectThinking(steps, prompt.messages, conversation);
     else prompt.messages = withoutThinking(prompt.messages);
   }
   const [list, instructions] = members[api];

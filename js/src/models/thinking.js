@@ -124,12 +124,6 @@ const without = (messages, isUnwanted) => messages.flatMap((message) => {
 const bySignature = (conversation, key) => new Map(conversation.map(({ encryptedValue, metadata }) =>
   [encryptedValue ?? metadata?.["ai-sdk"]?.providerMetadata?.anthropic?.redactedData, metadata?.[key]]));
 
-/** hasAllThinking reports whether a conversation has each signature of an export. @type {(conversation: Json[], exported: Json[]) => boolean} */
-export function hasAllThinking(conversation, exported) {
-  const known = bySignature(conversation, signedAfterKey);
-  return blocksOf(exported).filter(isThinking).every(({ signature, data }) => known.has(signature ?? data));
-}
-
 /** For each run, the thinking of its history and of other setups, with the setups that it was signed with. @type {(steps: object) => Map<string, string | undefined>} */
 const setupsOf = perObject(() => new Map());
 

@@ -1,6 +1,7 @@
 /**
- * The contexts of the agents that this process has called and that have not ended, by their steps.
- * @type {Map<import("../steps/steps.js").Steps, { messages?: unknown }>}
+ * The steps of the agents that this process has called and that have not ended. An agent of `serve` can trim its list of
+ * messages, so the value is a copy of that list.
+ * @type {Map<import("../steps/steps.js").Steps, unknown[] | undefined>}
  */
 export const workingAgents = new Map();
 

@@ -250,7 +250,7 @@ export class Steps {
     const context = await contextOf();
     if (this.globalHooks) for (const install of beforeAgents) install();
     this.#unfollow = followAgent();
-    if (!this.halted.aborted) workingAgents.set(this, /** @type {any} */ (context));
+    if (!this.halted.aborted) workingAgents.set(this, /** @type {any} */ (context).messages?.slice());
     try {
       return await this.#root.enter(() => agent(context));
     } finally {

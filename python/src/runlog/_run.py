@@ -109,7 +109,7 @@ class Run(Generic[RunInput]):
         self.agent, self.metadata = hold.run.get("agent") or None, hold.metadata or {}
         self.taken_over = hold.lease_number > 1 + execution.journal.releases_to_wait
         self._input: Json = (execution.journal.started or {}).get("input") or {}
-        self.messages = execution.branch["messages"]
+        self.messages = [*execution.branch["messages"]]  # the agent can trim its list
         self.created_by, self.retry_of = hold.created_by, in_program(hold.run.get("retryOf"))
         self.caller_run_id, self.caller_status = in_program(hold.run.get("callerRunId")), hold.run.get("callerStatus")
         ms = hold.run.get("scheduledAt")

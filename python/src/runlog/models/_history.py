@@ -51,16 +51,17 @@ async def history_for(
     if model is not None and not (isinstance(model, str) and model):
         raise TypeError(f"model must be the name of a model, not {model!r}")
     query = {"format": format, "maxChars": max_chars, "model": model}
-    prompt = await run._on_host(_read(run._execution, query, run.messages))
+    conversation = run._execution.branch["messages"]
+    prompt = await run._on_host(_read(run._execution, query, conversation))
     messages, system = prompt["messages"], prompt.get("system")
     if prompt["omitted"] and all(one.get("role") in ("system", "developer") for one in messages):
         raise ValueError(f"max_chars must be large enough for the newest message, not {max_chars}")
     if format == "gemini":
         return _for_gemini(messages, system)
-    if format == "anthropic" and not (thinking and is_as_signed(messages, run.messages)):
+    if format == "anthropic" and not (thinking and is_as_signed(messages, conversation)):
         messages = without_thinking(messages)
     elif format == "anthropic":
-        run._execution.shared(EarlierThinking).expect(run.messages)
+        run._execution.shared(EarlierThinking).expect(conversation)
     return {"input" if format == "responses" else "messages": messages} | ({"system": system} if system else {})
 
 
