@@ -181,6 +181,9 @@ func (h *history) mayRefuse(r *retry, refusal *event.NotRetryable) bool {
 				had = later.first(event.ChangeCreated)
 			} else if later.isAnswer() { // it closes its question when its turn comes
 				had = later.first(event.ChangeReady, event.ChangeEnded)
+				if later.isOpenDuring(r.at, r.at) && h.mayBePaused(later, r.of.end().seen.at, r.at) { // no change shows its turn
+					return true
+				}
 			}
 			return had != nil && had.Offset > r.of.end().Offset && !later.last.Skipped && (had.seen.at <= r.at || h.disturbed(nil, r.at, had.seen.at))
 		})
