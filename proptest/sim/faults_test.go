@@ -16,27 +16,30 @@ import (
 // nodeFault is something that happens to node i. cause returns when it is over.
 type nodeFault struct {
 	name  string
-	fits  func(setting) bool
+	fits  func(*simulation) bool
 	cause func(s *simulation, d dice, i int)
 }
 
 var nodeFaults = []nodeFault{
-	{"restarts", func(s setting) bool { return s.nodeFaults }, func(s *simulation, d dice, i int) {
+	{"restarts", func(s *simulation) bool { return s.nodeFaults }, func(s *simulation, d dice, i int) {
 		s.cluster.Stop(i)
 		time.Sleep(d.upTo(2 * time.Second))
 		s.cluster.Open(i)
 	}},
-	{"is cut off", func(s setting) bool { return s.nodes > 1 }, func(s *simulation, d dice, i int) {
+	{"is cut off", func(s *simulation) bool { return s.nodes > 1 }, func(s *simulation, d dice, i int) {
 		s.cluster.Isolate(i)
 		time.Sleep(d.upTo(3 * time.Second))
 		s.cluster.Heal(i)
 	}},
-	{"hands over", func(s setting) bool { return s.nodes > 1 }, func(s *simulation, _ dice, i int) {
+	{"hands over", func(s *simulation) bool { return s.nodes > 1 }, func(s *simulation, _ dice, i int) {
 		_ = s.cluster.Node(i).TransferLeadership(s.ctx) // a follower refuses
 	}},
-	{"gets another clock", func(s setting) bool { return s.clocks }, (*simulation).changeClock},
-	{moved, func(s setting) bool { return s.queue && s.nodeFaults }, (*simulation).move},
+	{"gets another clock", func(s *simulation) bool { return s.clocks }, (*simulation).changeClock},
+	{moved, func(s *simulation) bool { return s.queue && s.nodeFaults && !s.inTrial() }, (*simulation).move},
+	endOfTrial,
 }
+
+var endOfTrial = nodeFault{upgraded, (*simulation).inTrial, (*simulation).endTrial}
 
 func wrongClock(d dice) time.Duration {
 	return pick(d, -30*time.Second, -4*time.Second, 4*time.Second, time.Hour)
@@ -62,7 +65,13 @@ func (s *simulation) startCluster() {
 		if !s.nodeFaults && !s.clocks && !s.drills {            // the node never restarts
 			inMemory(i, cfg)
 		}
+		if s.upgrades() {
+			s.upgrade.configure(i, cfg)
+		}
 	})
+	if s.upgrades() {
+		s.beginTrial()
+	}
 }
 
 var inMemory = testcluster.Log(func(cfg *raftlog.Config) {
@@ -88,15 +97,23 @@ func (s *simulation) changeClock(d dice, _ int) {
 // disturbNodes causes one fault after the other during the storm.
 func (s *simulation) disturbNodes() {
 	d := roll(s.seed, "nodes")
-	fitting := where(nodeFaults, func(f nodeFault) bool { return f.fits(s.setting) })
-	for pause := d.upTo(stormTime / 2); len(fitting) > 0 && time.Since(s.began)+pause < stormTime; pause = time.Second + d.upTo(stormTime) {
+	fitting := func() []nodeFault { return where(nodeFaults, func(f nodeFault) bool { return f.fits(s) }) }
+	for pause := d.upTo(stormTime / 2); len(fitting()) > 0 && time.Since(s.began)+pause < stormTime; pause = time.Second + d.upTo(stormTime) {
 		time.Sleep(pause)
-		f, i := pick(d, fitting...), pick(d, d.IntN(s.nodes), s.cluster.Leader())
-		during := &disturbance{fault: f.name, to: stormTime + patience}
-		s.note("", fmt.Sprintf("n%d %s", i+1, f.name), func(now moment) { during.from, s.disturbances = now.at, append(s.disturbances, during) })
-		f.cause(s, d, i)
-		s.note("", "that fault is over", func(now moment) { during.to = now.at })
+		s.disturb(d, pick(d, fitting()...))
 	}
+	if s.inTrial() {
+		time.Sleep(d.upTo(max(stormTime-time.Since(s.began), 0)))
+		s.disturb(d, endOfTrial)
+	}
+}
+
+func (s *simulation) disturb(d dice, f nodeFault) {
+	i := pick(d, d.IntN(s.nodes), s.cluster.Leader())
+	during := &disturbance{fault: f.name, to: stormTime + patience}
+	s.note("", fmt.Sprintf("n%d %s", i+1, f.name), func(now moment) { during.from, s.disturbances = now.at, append(s.disturbances, during) })
+	f.cause(s, d, i)
+	s.note("", "that fault is over", func(now moment) { during.to = now.at })
 }
 
 // limitRuns lets the cluster purge runs because of their number, while their users still work.

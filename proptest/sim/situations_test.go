@@ -88,7 +88,7 @@ func situations() []situation {
 		{"a question is approved again under retention", func(h *history) bool {
 			return h.retention && slices.ContainsFunc(h.answers, func(a *answer) bool { return a.again && a.err == nil })
 		}},
-		fault(killed), fault(paused), fault(drained), fault(stopped),
+		fault(killed), fault(paused), fault(drained), fault(stopped), acrossLevels,
 	}
 	for _, f := range nodeFaults {
 		if f.name != moved {
@@ -136,7 +136,7 @@ func situationsOfJobs() []situation {
 		{"a drill repeats an effect", func(h *history) bool {
 			return h.drill != nil && slices.ContainsFunc(h.drill.attempts, func(a *attempt) bool { return len(h.attemptsOf(a.Label)) > 0 })
 		}},
-		fault(moved), fault("restarts"), fault("hands over"),
+		fault(moved), fault("restarts"), fault("hands over"), acrossLevels,
 	}
 }
 
