@@ -121,6 +121,27 @@ func TestScheduleSkipsAndJoinsTimes(t *testing.T) {
 	s.at(12.6, 1, 5, 8, 12.5)
 }
 
+// A leader with other rules for the zone has stored the next time. The schedule still has one run a day, at the right time.
+func TestScheduleFollowsNewTimeZones(t *testing.T) {
+	for name, storedHour := range map[string]float64{"too early": 5, "too late": 7} {
+		t.Run(name, func(t *testing.T) {
+			s := newScheduler(t, "")
+			s.must(&event.PutSchedule{ID: "s", Plan: event.SchedulePlan{Cron: "0 7 * * *", Zone: "Europe/Berlin"}})
+			old := s.verdicts(0.6)[0].(*event.FireSchedule)
+			old.Next = hourAt(storedHour)
+			s.must(old)
+			if got, err := s.Schedule("s"); err != nil || !slices.Equal(got.Next, []event.Time{hourAt(6), hourAt(30), hourAt(54)}) {
+				t.Errorf("%+v, %v", got, err)
+			}
+			s.at(5.1)
+			s.at(6.1, 6)
+			s.finish(6)
+			s.at(7.1, 6)
+			s.at(30.1, 6, 30)
+		})
+	}
+}
+
 func TestLateFiringChangesNothing(t *testing.T) {
 	s := newScheduler(t, "")
 	for i, between := range []func(fire event.Command) event.Command{

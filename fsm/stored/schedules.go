@@ -16,7 +16,8 @@ type Schedules struct {
 	byTime scheduleHeap
 	sizes  map[string]int // by tenant
 
-	skipping int
+	unchecked map[event.ScheduleID]*Schedule // see TakeUnchecked
+	skipping  int
 }
 
 type listedSchedule struct {
@@ -74,6 +75,10 @@ func (all *Schedules) Set(s *Schedule) {
 	if s.Paused {
 		due = math.MaxInt64
 	}
+	if all.unchecked == nil {
+		all.unchecked = make(map[event.ScheduleID]*Schedule)
+	}
+	all.unchecked[s.ID] = s
 	all.count(s, +1)
 	i, found := all.search(s.ID)
 	if !found {
@@ -92,6 +97,7 @@ func (all *Schedules) Set(s *Schedule) {
 func (all *Schedules) Remove(id event.ScheduleID) {
 	if i, found := all.search(id); found {
 		all.count(all.byID[i].Schedule, -1)
+		delete(all.unchecked, id)
 		heap.Remove(&all.byTime, all.byID[i].index)
 		all.byID = slices.Delete(all.byID, i, i+1)
 	}
@@ -112,10 +118,23 @@ func (all *Schedules) Due(now event.Time) iter.Seq[*Schedule] {
 	}
 }
 
-// Postpone keeps a schedule out of [Schedules.Due] until a time, or until it is replaced. That is not part of the state.
-func (all *Schedules) Postpone(s *Schedule, until event.Time) {
+// TakeUnchecked returns at most limit of the schedules that were set since it has last returned them. That is not part of the
+// state.
+func (all *Schedules) TakeUnchecked(limit int) (taken []*Schedule) {
+	for id, s := range all.unchecked {
+		if len(taken) == limit {
+			break
+		}
+		taken = append(taken, s)
+		delete(all.unchecked, id)
+	}
+	return taken
+}
+
+// SetDue says from when on [Schedules.Due] returns a schedule, until that is replaced. That is not part of the state.
+func (all *Schedules) SetDue(s *Schedule, due event.Time) {
 	if i, found := all.search(s.ID); found && all.byID[i].Schedule == s {
-		all.byID[i].due = until
+		all.byID[i].due = due
 		heap.Fix(&all.byTime, all.byID[i].index)
 	}
 }

@@ -88,6 +88,15 @@ func (t Table) After(moment time.Time) time.Time {
 	return next
 }
 
+// Nearest returns the time that is closest to a moment, but at most a day before it. Of two, it returns the earlier one.
+func (t Table) Nearest(moment time.Time) time.Time {
+	later := t.After(moment.Add(-time.Millisecond))
+	if first := t.After(moment.Add(-min(later.Sub(moment), 24*time.Hour) - time.Millisecond)); !first.After(moment) {
+		return t.Latest(first, moment)
+	}
+	return later
+}
+
 // repeats reports whether the clocks of a moment's zone have shown the same before.
 func repeats(moment time.Time) bool {
 	change, _ := moment.ZoneBounds()

@@ -67,6 +67,11 @@ func TestDailyTimeComesOnceEachDay(t *testing.T) {
 				if at = table.After(at); at.In(location).YearDay() != day {
 					t.Fatalf("%s in %s: time %d is %s", expression, zone, day, at.In(location))
 				}
+				for _, shift := range []time.Duration{-time.Hour, 0, time.Hour} {
+					if got := table.Nearest(at.Add(shift)); !got.Equal(at) {
+						t.Fatalf("%s in %s: %s is nearest to %v after %s", expression, zone, got, shift, at)
+					}
+				}
 			}
 		}
 	}
@@ -82,6 +87,9 @@ func TestLatestIsTheLastOfAll(t *testing.T) {
 			}
 			first := table.After(utc(t, from))
 			for at, n := first, 0; n < 80; at, n = table.After(at), n+1 {
+				if got := table.Nearest(at); !got.Equal(at) {
+					t.Fatalf("%s: %s is nearer to %s than itself", expression, got, at)
+				}
 				gap := table.After(at).Sub(at).Milliseconds()
 				for _, ms := range []int64{0, random.Int64N(gap), gap - 1} {
 					if got := table.Latest(first, at.Add(time.Duration(ms)*time.Millisecond)); !got.Equal(at) {

@@ -91,6 +91,7 @@ func (rd ScheduleReader) showSchedule(s *stored.Schedule, now event.Time) event.
 // DueSchedules returns the commands for at most limit schedules whose next time has come or is not known yet. Only leaders call
 // it. A schedule whose zone this node lacks is reported in unusable, once a minute, and does not affect the others.
 func (rd ScheduleReader) DueSchedules(limit int) (due []event.Command, unusable []error) {
+	rd.checkNextTimes(limit)
 	found, now := rd.findDue(limit)
 	for _, s := range found {
 		c, err := firing(s, momentOf(now))
@@ -99,11 +100,30 @@ func (rd ScheduleReader) DueSchedules(limit int) (due []event.Command, unusable 
 			continue
 		}
 		unusable = append(unusable, fmt.Errorf("schedule %q: %w", s.ID, err))
-		rd.state.Mu.Lock()
-		rd.state.Schedules.Postpone(s, now+unusablePauseMs)
-		rd.state.Mu.Unlock()
+		rd.setDue(s, now+unusablePauseMs)
 	}
 	return due, unusable
+}
+
+// checkNextTimes makes schedules due by the time zones of this node. Another version can have stored their next times.
+func (rd ScheduleReader) checkNextTimes(limit int) {
+	rd.state.Mu.Lock()
+	unchecked := rd.state.Schedules.TakeUnchecked(limit)
+	rd.state.Mu.Unlock()
+	for _, s := range unchecked {
+		if s.Next == 0 || s.Paused {
+			continue
+		}
+		if _, next, err := timesOf(s); err == nil && timeOf(next) != s.Next { // an error is reported when the schedule is due
+			rd.setDue(s, timeOf(next))
+		}
+	}
+}
+
+func (rd ScheduleReader) setDue(s *stored.Schedule, due event.Time) {
+	rd.state.Mu.Lock()
+	defer rd.state.Mu.Unlock()
+	rd.state.Schedules.SetDue(s, due)
 }
 
 func (rd ScheduleReader) findDue(limit int) (found []*stored.Schedule, now event.Time) {
@@ -142,8 +162,10 @@ func firing(s *stored.Schedule, now time.Time) (*event.FireSchedule, error) {
 // timesOf returns the times of a schedule, and the first one that was neither used nor skipped.
 func timesOf(s *stored.Schedule) (table timetable.Table, next time.Time, err error) {
 	if s.Next != 0 {
-		table, err = timetable.Parse(s.Cron, s.Zone, momentOf(s.Next))
-		return table, momentOf(s.Next), err
+		if table, err = timetable.Parse(s.Cron, s.Zone, momentOf(s.Next)); err != nil {
+			return table, next, err
+		}
+		return table, table.Nearest(momentOf(s.Next)), nil // the rules of the zone can have changed
 	}
 	since := momentOf(s.Since)
 	if table, err = timetable.Parse(s.Cron, s.Zone, since.Truncate(time.Second)); err != nil {

@@ -24,7 +24,7 @@ var replicatedData = regexp.MustCompile(`\b(?:s|[sS]tate)\.((?:AccessKeys|Active
 var readingCalls = strings.Fields(`Agents.Load Agents.Load().Of Roster.Load Roster.Load().EraAt Subs.Find
 	OpenRuns.ByAgent OpenRuns.CleansUpAfterFailure OpenRuns.CountDeferred OpenRuns.InThread OpenRuns.Inbox OpenRuns.Queued OpenRuns.Recent.Front
 	OpenRuns.ShowConcurrency OpenRuns.ShowLimit OpenRuns.Timeouts.Due OpenRuns.Waits
-	Schedules.Due Schedules.Find Schedules.From Schedules.Postpone`)
+	Schedules.Due Schedules.Find Schedules.From Schedules.SetDue Schedules.TakeUnchecked`)
 
 // TestReadersChangeNothing looks only at the syntax. So it does not find a change through a variable that points into the state.
 func TestReadersChangeNothing(t *testing.T) {
