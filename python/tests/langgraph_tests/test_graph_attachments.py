@@ -44,6 +44,16 @@ async def test_threads(stage: Stage, case: str, schema: Any) -> None:
     await thread.play(case, lambda run: invoke(run, graph, model=thread.model if names_model else None))
 
 
+async def test_the_host_trims_its_messages(stage: Stage) -> None:
+    graph = create_agent(model_of(thread := Thread(stage)))
+
+    async def agent(run: Any) -> None:
+        del run.messages[:-1]
+        await invoke(run, graph)
+
+    await thread.play("two bad ones in a row", agent)
+
+
 async def test_steering(stage: Stage) -> None:
     graph = create_agent(model_of(thread := Thread(stage)), [thread.look])
     await thread.steer(lambda run: invoke(run, graph, steer=True))

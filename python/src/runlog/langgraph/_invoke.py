@@ -4,7 +4,7 @@ import asyncio
 import dataclasses
 import uuid
 from datetime import timedelta
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 from langchain_core.messages import BaseMessage, ToolMessage
 from langchain_core.runnables import RunnableConfig
@@ -104,7 +104,7 @@ async def invoke(
         raise RuntimeError("a run can invoke only one graph at a time. Inside a node, use the subgraph's ainvoke")
     store.invoking = True
     try:
-        late, has_cache = LateMessages(run, store, steer=steer), any(one.cache is not None for one in graphs)
+        late, has_cache = LateMessages(store, steer=steer), any(one.cache is not None for one in graphs)
         usage = Usage(store, stores_instructions=stores)
         invocation = _Invocation(run, graph, config, name, late, usage, has_cache, needs, timeout)
         state = await invocation.run(input, _coerced(context, graph.context_schema), model)
@@ -164,7 +164,7 @@ class _Invocation:
         self._config = merge_configs(self._config, {"configurable": {"thread_id": hold.thread_id}})
 
     async def run(self, input: Any, context: Any, model: str | None) -> dict[str, Any]:
-        self._saver.rejected = Rejected(await read_rejected(self._execution, self._run.messages, model))
+        self._saver.rejected = Rejected(await read_rejected(self._execution, self._conversation, model))
         try:
             return await self._run_graph(input, context)
         finally:
@@ -225,6 +225,11 @@ class _Invocation:
             answers |= {one.id: refusal_for(one.value) for one in asked if answers.get(one.id, True) is None}
         return answers
 
+    @property
+    def _conversation(self) -> list[Json]:
+        """All messages of the branch. The agent can trim `run.messages`, but the graph's state keeps the old ones."""
+        return cast(list[Json], self._execution.branch["messages"])
+
     def _unseen(self) -> list[Json]:
         return unseen(self._run.messages, self._store.state.given_messages, {*self._store.run_ids, self._run_id})
 
@@ -236,7 +241,7 @@ class _Invocation:
         if input is None or _has_messages(input):
             newest = self._newest()
             old = (await self._values(newest)).get("messages", ()) if newest else ()
-            owed = owed_results(old, conversation)
+            owed = owed_results(old, self._conversation)
             lacking = {message["id"] for message in (*new, *([] if owed else await self._stopped(old)))}
             goes_by_ids = getattr(self._graph.channels.get("messages"), "operator", None) is add_messages
             if input is None:
@@ -282,7 +287,7 @@ class _Invocation:
             if not namespace or "messages" not in saved.values or state.paused_in[thread_id, namespace] not in last_run:
                 continue
             messages = self._saver.load(saved.values["messages"])
-            owed = owed_results(messages, self._run.messages) if isinstance(messages, list) else []
+            owed = owed_results(messages, self._conversation) if isinstance(messages, list) else []
             if owed := await self._shown([result for result in owed if result.tool_call_id not in closed]):
                 for result in owed:
                     result.id = str(uuid.uuid4())

@@ -7,7 +7,6 @@ from langgraph.checkpoint.base import Checkpoint
 
 from .._conversation import new_messages
 from .._events import Json
-from .._run import Run
 from .._step import current_step
 from .._steps._wait_tasks import take_inbox
 from ._input import human_message
@@ -18,10 +17,10 @@ from ._store import Store
 class LateMessages:
     """Adds such messages to a checkpoint after which it is the model's turn."""
 
-    def __init__(self, run: Run[Any], store: Store, *, steer: bool) -> None:
+    def __init__(self, store: Store, *, steer: bool) -> None:
         self.waiting: list[Json] = []
         """The messages that came with an answer. The graph has not got them yet."""
-        self._run, self._store, self._steer = run, store, steer
+        self._store, self._steer = store, steer
         self._outer_step = current_step()
         self._read_after: set[str] = set()  # the ids of the messages after which the inbox was read
 
@@ -49,7 +48,7 @@ class LateMessages:
     async def _take(self, parent_id: str) -> list[Json]:
         await self._store.flush()  # readers get the results of tools first
         inputs = await take_inbox(self._store.execution, f"%steer:{parent_id}")
-        old = self._store.state.given_messages | {message["id"] for message in self._run.messages}
+        old = self._store.state.given_messages | {one["id"] for one in self._store.execution.branch["messages"]}
         return [*new_messages(inputs, old).values()]
 
 
