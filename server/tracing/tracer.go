@@ -59,7 +59,7 @@ func Start(ctx context.Context, collectorURL, nodeID, version string, logger *sl
 		giveUp()
 		return nil, err
 	}
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { logger.Warn("cannot send traces", "error", err) }))
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { logger.Warn("OpenTelemetry reports a problem with traces", "error", err) }))
 	t := newTracer(trace.NewBatchSpanProcessor(exporter), nodeID, version)
 	t.giveUp, t.collector, t.logger = giveUp, client, logger
 	return t, nil
