@@ -46,8 +46,11 @@ func TestUpgradeOfAnApplication(t *testing.T) {
 		echo {} >package.json
 		npm install $NODE_URL/js/client.tgz
 		pip install` + firstWheel + application)
+	// A copy of the application keeps its old packages.
+	sh("mkdir kept; cp -r package*.json node_modules kept; cd kept\n" + commandsIn(t, source+"/docs/reference/compatibility.md", "Packages from a URL"))
 	upgrade(g, node)
-	sh(installCommands(t, source+"/js/README.md") + installCommands(t, source+"/python/README.md") + application + hasNewCode)
+	sh("rm -r cache; cd kept; npm ci; pip install --force-reinstall vendor/*.whl; diff -r node_modules/@runlog ../node_modules/@runlog\n" + application)
+	sh(commandsIn(t, source+"/js/README.md", "Install") + commandsIn(t, source+"/python/README.md", "Install") + application + hasNewCode)
 
 	v := clusterOf(g).Nodes[0].Version
 	got := sh(`node -p 'require("./node_modules/@runlog/client/package.json").version'
@@ -80,11 +83,11 @@ async def main():
 asyncio.run(main())'
 `
 
-// installCommands returns the first block of code in the section "Install" of a guide.
-func installCommands(t *testing.T, path string) string {
+// commandsIn returns the first block of code in a section of the manual.
+func commandsIn(t *testing.T, path, section string) string {
 	t.Helper()
 	guide, err := os.ReadFile(path)
-	block := regexp.MustCompile("(?s)## Install\n.*?```\\w*\n(.*?)```").FindSubmatch(guide)
+	block := regexp.MustCompile("(?s)## " + section + "\n.*?```\\w*\n(.*?)```").FindSubmatch(guide)
 	if block == nil {
 		t.Fatalf("%s has no commands (%v)", path, err)
 	}
