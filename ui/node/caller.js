@@ -40,7 +40,7 @@ export const hasThreadPrefix = () => (caller.level ?? 0) >= changesLevel;
 export const cancelsQuestions = () => (caller.level ?? 0) >= changesLevel;
 
 /** Says that a part of the page needs newer nodes. @param {string} what */
-export const needsUpgrade = (what, level = upgradedLevel) => `${what} needs a cluster of level ${level}. Upgrade all nodes.`;
+export const needsUpgrade = (what, level = upgradedLevel) => `${what} needs a cluster of level ${level}. Upgrade all nodes, and run them without --hold-level.`;
 
 /**
  * Reports whether a grant of the credential covers a thread, or a run in it.

@@ -31,6 +31,9 @@ func Cluster(r *Report, c *client.Cluster) {
 		case "stranger":
 			r.add(Problem, subject, "runlog cluster remove "+n.ID, "answers with another data directory than the cluster knows")
 		}
+		if n.HoldsLevel {
+			r.add(Warning, subject, "to finish an upgrade, restart it without --hold-level", "holds the cluster at level %d", c.Level)
+		}
 		if n.StateHash != "" {
 			hashes[n.StateHash] = true
 		}

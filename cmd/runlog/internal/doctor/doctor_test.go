@@ -189,12 +189,13 @@ func TestSelf(t *testing.T) {
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	var r Report
-	Cluster(&r, &client.Cluster{ComparedIndex: 7, Nodes: []client.ClusterNode{
-		{ID: "n1", Role: "follower", Raft: "0.0.0.0:1", HTTP: "a:1", StateHash: "1"},
+	Cluster(&r, &client.Cluster{ComparedIndex: 7, Level: 11, Nodes: []client.ClusterNode{
+		{ID: "n1", Role: "follower", Raft: "0.0.0.0:1", HTTP: "a:1", StateHash: "1", HoldsLevel: true},
 		{ID: "n2", Role: "unreachable", Raft: "b:1", HTTP: "[::]:1", StateHash: "2"},
 		{ID: "n3", Role: "stranger", Raft: "c:1", HTTP: "c:1"},
 	}})
 	expect(t, &r, Problem, "no leader")
+	expect(t, &r, Warning, "holds the cluster at level 11")
 	expect(t, &r, Problem, "0.0.0.0:1")
 	expect(t, &r, Problem, "does not answer the other nodes at b:1")
 	expect(t, &r, Warning, "[::]:1")

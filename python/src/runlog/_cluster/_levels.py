@@ -32,7 +32,8 @@ class Levels:
         deadline = time.monotonic() + _UPGRADE_TIME
         while not await self.has(level, patience):
             if time.monotonic() >= deadline:
-                raise RunlogError("upgrade_pending", f"a node has an older version that would ignore {what}")
+                why = f"a node has an older version that would ignore {what}, or runs with --hold-level"
+                raise RunlogError("upgrade_pending", why)
             self._nodes.leave(self._nodes.current)
             await asyncio.sleep(0.2)
 
