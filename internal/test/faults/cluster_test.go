@@ -160,10 +160,10 @@ func (n *member) lastWord() string {
 // replace removes a node from the cluster and lets it join again with an empty disk.
 func (c *cluster) replace(n *member) {
 	c.t.Helper()
+	n.harmed = false // so persist does not mend it
 	c.remove(n)
 	n.Kill()
 	n.Wipe()
-	n.harmed = false
 	var others []string
 	for _, o := range c.nodes {
 		if o != n {
@@ -180,12 +180,18 @@ func (c *cluster) remove(n *member) {
 	c.persist("remove "+n.ID, func(ctx context.Context) error { return c.Client.RemoveNode(ctx, n.ID) })
 }
 
-// persist repeats a request that fails only until the cluster works again.
+// persist repeats a request that fails only until the cluster works again. A harmed node stops when it reads its damage, which can
+// be long after its start. So persist mends such a node.
 func (c *cluster) persist(what string, do func(context.Context) error) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), settles)
 	defer cancel()
 	await.NoError(c.t, what, func() error {
+		for _, n := range c.nodes {
+			if n.harmed && !n.Running() {
+				c.mend(n)
+			}
+		}
 		err := do(ctx)
 		if err != nil && ctx.Err() != nil {
 			c.t.Fatalf("%s: not within %v: %v", what, settles, err)

@@ -185,13 +185,12 @@ func (l *ledger) check(c *cluster, restored uint64, lostAt time.Time) {
 		t.Fatalf("more than %v of writes are lost", mostLoss)
 	}
 	// The first run was in a pack of the old cluster, and the last one only in its log.
-	reader := &load{g: &gathering{t: t}}
 	for _, n := range c.nodes {
-		cl := newClient(t, client.Config{Servers: []string{n.URL()}, RetryFor: settles})
-		reader.same(cl, n.ID, kept[0])
-		reader.same(cl, n.ID, kept[len(kept)-1])
+		r := c.replicaOn(n)
+		r.same(kept[0])
+		r.same(kept[len(kept)-1])
 		for range 30 {
-			reader.same(cl, n.ID, kept[c.rnd.IntN(len(kept))])
+			r.same(kept[c.rnd.IntN(len(kept))])
 		}
 	}
 }

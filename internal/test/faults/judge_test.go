@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/history"
 	"github.com/runlog/runlog/internal/test/localnode"
@@ -25,9 +24,9 @@ import (
 func (g *gathering) judge(c *cluster, dir string) []history.Anomaly {
 	found := history.CompareStates(c.states())
 	for _, n := range c.nodes {
-		cl := newClient(g.t, client.Config{Servers: []string{n.URL()}, RetryFor: settles})
+		r := c.replicaOn(n)
 		for _, p := range g.parties {
-			p.h.Replicas = append(p.h.Replicas, history.Replica{Node: n.ID, Records: g.readAll(cl, p.h.Run)})
+			p.h.Replicas = append(p.h.Replicas, history.Replica{Node: n.ID, Records: r.readAll(p.h.Run)})
 		}
 	}
 	for _, p := range g.parties {
@@ -82,20 +81,6 @@ func counts(of map[string]int) string {
 		all = append(all, fmt.Sprintf("%s %d", name, of[name]))
 	}
 	return strings.Join(all, " · ")
-}
-
-func (g *gathering) readAll(cl *client.Client, run event.RunID) (all []event.Record) {
-	for {
-		page, err := cl.Events(context.Background(), run, client.EventsQuery{From: event.Offset(len(all)), Limit: 10_000, Read: client.Read{Linearizable: true}})
-		if err != nil {
-			g.t.Errorf("%s cannot be read in the end: %v", run, err)
-			return all
-		}
-		all = append(all, page.Records...)
-		if len(page.Records) == 0 || len(all) >= int(page.Tail) {
-			return all
-		}
-	}
 }
 
 var described = regexp.MustCompile(`index (\d+), state hash (\w+)`)

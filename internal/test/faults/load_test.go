@@ -74,7 +74,7 @@ func (l *load) check(c *cluster) {
 	rnd := rand.New(rand.NewPCG(l.g.seed, 200))
 	sum := int64(0)
 	for _, n := range c.nodes {
-		cl := newClient(l.g.t, client.Config{Servers: []string{n.URL()}, RetryFor: settles})
+		r := c.replicaOn(n)
 		for w := range l.tails {
 			acknowledged := l.tails[w].Load()
 			if acknowledged == 0 {
@@ -89,7 +89,7 @@ func (l *load) check(c *cluster) {
 				if k > 0 {
 					id = loadRun(w, rnd.Int64N(acknowledged))
 				}
-				l.same(cl, n.ID, id)
+				r.same(id)
 			}
 		}
 	}
@@ -97,10 +97,10 @@ func (l *load) check(c *cluster) {
 }
 
 // same compares a run on a node with the events that were sent.
-func (l *load) same(cl *client.Client, node string, id event.RunID) {
-	records, want := l.g.readAll(cl, id), wholeRun(id)
+func (r replica) same(id event.RunID) {
+	records, want := r.readAll(id), wholeRun(id)
 	if len(records) != len(want) {
-		l.g.t.Errorf("%s on %s has %d events of %d", id, node, len(records), len(want))
+		r.cluster.t.Errorf("%s on %s has %d events of %d", id, r.node.ID, len(records), len(want))
 		return
 	}
 	var got, sent uint64
@@ -108,6 +108,6 @@ func (l *load) same(cl *client.Client, node string, id event.RunID) {
 		got, sent = history.Chain(got, records[i].Raw), history.Chain(sent, want[i].Raw)
 	}
 	if got != sent {
-		l.g.t.Errorf("%s on %s has other events than were sent", id, node)
+		r.cluster.t.Errorf("%s on %s has other events than were sent", id, r.node.ID)
 	}
 }

@@ -116,7 +116,9 @@ func (c *cluster) sever(oneIn uint32, between func(from, to *member) bool) func(
 
 func rollingRestart(c *cluster) func() {
 	for _, n := range c.nodes {
-		n.Stop()
+		if n.Running() || !n.harmed { // a harmed node can have found its damage
+			n.Stop()
+		}
 		c.start(n)
 		c.settle()
 	}
