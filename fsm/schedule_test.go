@@ -142,6 +142,18 @@ func TestScheduleFollowsNewTimeZones(t *testing.T) {
 	}
 }
 
+func TestNewTimeZonesEndNoPause(t *testing.T) {
+	s := newScheduler(t, "")
+	plan := event.SchedulePlan{Cron: "0 7 * * *", Zone: "Europe/Berlin"}
+	s.must(&event.PutSchedule{ID: "s", Plan: plan})
+	old := s.verdicts(0.6)[0].(*event.FireSchedule)
+	old.Next = hourAt(7)
+	s.must(old, &event.PutSchedule{ID: "s", Plan: plan, Paused: new(true)})
+	s.at(6.1)
+	s.must(&event.PutSchedule{ID: "s", Plan: plan, Paused: new(false)})
+	s.at(6.2, 6)
+}
+
 func TestLateFiringChangesNothing(t *testing.T) {
 	s := newScheduler(t, "")
 	for i, between := range []func(fire event.Command) event.Command{
