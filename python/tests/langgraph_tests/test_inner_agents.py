@@ -107,6 +107,35 @@ async def test_synchronous_calls_ask_together_and_get_their_own_answers(stage: S
     assert ledger.entries("mail") == ["mail"]
 
 
+@pytest.mark.parametrize("handles_errors", [False, True])
+async def test_calls_that_wait_for_a_thread_ask_with_the_others(stage: Stage, handles_errors: bool) -> None:
+    tools = ToolNode(TOOLS, awrap_tool_call=durable_tools(no_repeat=["mail"]), handle_tool_errors=handles_errors)
+    calls = [{"id": f"call_{n}", "name": name, "args": {}} for n, name in enumerate(["sign"] * 4 + ["mail"])]
+
+    def node(_: MessagesState, config: RunnableConfig) -> None:
+        results = tools.invoke([AIMessage("", tool_calls=calls)], {**config, "max_concurrency": 1})
+        ledger.note(", ".join(result.text for result in results))
+
+    agent = runs(sequence(node))
+    await stage.turn(agent, status="waiting")
+    asked = await stage.interrupts()
+    assert (len(asked), ledger.entries()) == (4, ["mail"])
+    await stage.turn(agent, {"resume": [answer(one, one["toolCallId"])["resume"][0] for one in asked]})
+    assert ledger.entries() == ["mail", "sign: call_0, sign: call_1, sign: call_2, sign: call_3, sent"]
+
+
+@pytest.mark.parametrize("text", ["!sign !print_out", "!print_out !sign"])
+async def test_a_question_hides_no_exception_of_another_call(stage: Stage, text: str) -> None:
+    @tool
+    def print_out() -> str:
+        """Prints the contract."""
+        raise OSError("no paper")
+
+    inner = clerk(ToolNode([sign, print_out], awrap_tool_call=durable_tools(no_repeat=["print_out"])))
+    outcome = await stage.turn(runs(sequence(lambda _: inner.invoke(order(text)))), status="failed")
+    assert str(outcome.error) == "no paper"
+
+
 async def test_inner_agents_may_occupy_all_threads_of_the_event_loop(stage: Stage) -> None:
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(3))
     together = threading.Barrier(3)

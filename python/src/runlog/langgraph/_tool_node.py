@@ -9,8 +9,10 @@ import functools
 import types
 from collections.abc import Awaitable, Callable, Collection, Iterator
 from contextlib import suppress
+from contextvars import ContextVar
 from typing import Any
 
+from langchain_core.messages import ToolMessage
 from langchain_core.runnables import RunnableConfig
 from langchain_core.tools import BaseTool
 from langgraph.errors import GraphInterrupt
@@ -29,6 +31,9 @@ from ._tools import Execute, Result, calls_of
 
 _SEARCH_DEPTH = 100  # create_agent adds a few closures for each middleware
 _PROTECTIONS = "_runlog_protections"
+
+_deferred: ContextVar[list[GraphInterrupt]] = ContextVar("runlog_deferred")
+"""The interrupts of a synchronous ToolNode. An exception would cancel the calls that still wait for a thread."""
 
 
 @with_checked_options
@@ -103,9 +108,16 @@ def _connect(node: Any) -> None:
         if (calls := calls_of(request.runtime.config)) is None:
             return wrapped(request)
         blocking = execute if is_repeated else wrapped
+        deferred = _deferred.get()
 
         async def in_loop() -> Any:  # the tool gets a new thread, so this one goes on if the wrapper gives the tool up
-            return await wrap_async(request, lambda passed: in_thread(lambda: blocking(passed)))
+            try:
+                return await wrap_async(request, lambda passed: in_thread(lambda: blocking(passed)))
+            except GraphInterrupt:
+                if not (questions := calls.questions(request.runtime.config["configurable"]["checkpoint_ns"])):
+                    raise  # middleware has asked
+                deferred.append(questions)
+                return ToolMessage("", tool_call_id="")  # _run_blocking drops it
 
         return wait_for(calls.loop, in_loop)
 
@@ -119,10 +131,18 @@ def _run_blocking(run: Callable[..., Any], input: Any, config: RunnableConfig, *
     if (calls := calls_of(config)) is None:
         return run(input, config, **arguments)
     require_thread(calls.loop)
+    deferred: list[GraphInterrupt] = []
+    before = _deferred.set(deferred)
     try:
-        return run(input, config, **arguments)
-    except GraphInterrupt as first:  # the thread of another call may have asked later
-        raise calls.questions(config["configurable"].get("checkpoint_ns", "")) or first from None
+        results = run(input, config, **arguments)
+    except GraphInterrupt:
+        if not deferred:
+            raise
+    finally:
+        _deferred.reset(before)
+    if deferred:
+        raise deferred[-1]  # it has the questions of all calls
+    return results
 
 
 def _protections_in(wrapper: object) -> Iterator[_Protection]:
