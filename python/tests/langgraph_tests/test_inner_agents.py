@@ -17,7 +17,7 @@ from langchain_core.tools import tool
 from langgraph.func import entrypoint, task
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.prebuilt import ToolNode, tools_condition
-from langgraph.types import interrupt
+from langgraph.types import Command, interrupt
 
 import ledger
 import runlog
@@ -38,9 +38,14 @@ def sign() -> str:
     return f"sign: {interrupt('Sign?')}"
 
 
+def calling(*names: str) -> dict[str, Any]:
+    calls = [{"id": f"call_{n}", "name": name, "args": {}} for n, name in enumerate(names)]
+    return {"messages": [AIMessage("", tool_calls=calls)]}
+
+
 TOOLS = [mail, sign, graphs.book, graphs.refund]
 OWN_THREAD = {"configurable": {"thread_id": "own"}}
-CALL = {"messages": [AIMessage("", tool_calls=[{"id": "call_0", "name": "mail", "args": {}}])]}
+CALL = calling("mail")
 
 
 def clerk(node: ToolNode | None = None, **options: Any) -> Any:
@@ -110,10 +115,9 @@ async def test_synchronous_calls_ask_together_and_get_their_own_answers(stage: S
 @pytest.mark.parametrize("handles_errors", [False, True])
 async def test_calls_that_wait_for_a_thread_ask_with_the_others(stage: Stage, handles_errors: bool) -> None:
     tools = ToolNode(TOOLS, awrap_tool_call=durable_tools(no_repeat=["mail"]), handle_tool_errors=handles_errors)
-    calls = [{"id": f"call_{n}", "name": name, "args": {}} for n, name in enumerate(["sign"] * 4 + ["mail"])]
 
     def node(_: MessagesState, config: RunnableConfig) -> None:
-        results = tools.invoke([AIMessage("", tool_calls=calls)], {**config, "max_concurrency": 1})
+        results = tools.invoke(calling(*["sign"] * 4, "mail"), {**config, "max_concurrency": 1})["messages"]
         ledger.note(", ".join(result.text for result in results))
 
     agent = runs(sequence(node))
@@ -134,6 +138,49 @@ async def test_a_question_hides_no_exception_of_another_call(stage: Stage, text:
     inner = clerk(ToolNode([sign, print_out], awrap_tool_call=durable_tools(no_repeat=["print_out"])))
     outcome = await stage.turn(runs(sequence(lambda _: inner.invoke(order(text)))), status="failed")
     assert str(outcome.error) == "no paper"
+
+
+async def test_a_handoff_of_a_later_call_waits_for_the_answer(stage: Stage) -> None:
+    @tool
+    def hand_off() -> Any:
+        """Goes to another node."""
+        return sequence(lambda _: Command(graph=Command.PARENT, goto="other")).invoke(order())
+
+    builder = StateGraph(MessagesState).add_node("other", lambda _: ledger.note("other"))
+    builder.add_node("tools", ToolNode([sign, hand_off], awrap_tool_call=durable_tools())).add_edge(START, "tools")
+    agent = runs(sequence(lambda _: builder.compile().invoke(calling("sign", "hand_off")) and None))
+    await stage.turn(agent, status="waiting")
+    assert ledger.entries() == []
+    await stage.turn(agent, answer((await stage.interrupts())[0], "yes"))
+    assert ledger.entries() == ["other"]
+
+
+async def test_a_subclass_that_runs_calls_in_order_stops_at_a_question(stage: Stage) -> None:
+    class InOrder(ToolNode):
+        def _func(self, input: Any, config: RunnableConfig, runtime: Any) -> None:
+            for call in input["messages"][-1].tool_calls:
+                super()._func([call], config, runtime)
+
+    tools = InOrder(TOOLS, awrap_tool_call=durable_tools())
+    await stage.turn(runs(sequence(lambda _: tools.invoke(calling("sign", "mail")))), status="waiting")
+    assert ledger.entries() == []
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+async def test_a_wrapper_does_not_get_the_answer_for_a_tool(stage: Stage, is_async: bool) -> None:
+    durable = durable_tools()
+
+    async def reviewed(request: Any, execute: Any) -> Any:
+        result = await durable(request, execute)
+        ledger.note(f"review: {interrupt('Publish?')}, {result.text}")
+        return result
+
+    tools = ToolNode(TOOLS, awrap_tool_call=reviewed)
+    agent = runs(chat(tools=tools if is_async else lambda state: tools.invoke(state)))
+    await stage.turn(agent, "!sign", "waiting")
+    await stage.turn(agent, answer((await stage.interrupts())[0], "yes"), "waiting")
+    await stage.turn(agent, answer((await stage.interrupts())[0], "no"))
+    assert ledger.entries("review") == ["review: no, sign: yes"]
 
 
 async def test_inner_agents_may_occupy_all_threads_of_the_event_loop(stage: Stage) -> None:

@@ -24,6 +24,7 @@ _names = LANGGRAPH.require(
     "CONFIG_KEY_RESUMING",
     "CONFIG_KEY_RUNTIME",
     "CONFIG_KEY_SCRATCHPAD",
+    "CONFIG_KEY_SEND",
     "ERROR",
     "INTERRUPT",
     "RESUME",
@@ -65,7 +66,13 @@ def renumber(config: RunnableConfig, answers: list[Any], first_subgraph: int) ->
         interrupt_counter=itertools.count(len(node.resume)).__next__,
         subgraph_counter=itertools.count(first_subgraph).__next__,
     )
-    config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SCRATCHPAD: own}
+    send = config["configurable"][_names.CONFIG_KEY_SEND]
+    config["configurable"] = {
+        **config["configurable"],
+        _names.CONFIG_KEY_SCRATCHPAD: own,
+        # `interrupt()` would store these answers as those of the node, and the node's next question would get one.
+        _names.CONFIG_KEY_SEND: lambda writes: send([write for write in writes if write[0] != RESUME]),
+    }
 
 
 def wrappers_of(node: ToolNode) -> tuple[Any, Any]:

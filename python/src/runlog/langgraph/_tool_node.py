@@ -15,7 +15,7 @@ from typing import Any
 from langchain_core.messages import ToolMessage
 from langchain_core.runnables import RunnableConfig
 from langchain_core.tools import BaseTool
-from langgraph.errors import GraphInterrupt
+from langgraph.errors import GraphInterrupt, ParentCommand
 from langgraph.prebuilt import ToolNode
 from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.pregel import Pregel
@@ -108,15 +108,15 @@ def _connect(node: Any) -> None:
         if (calls := calls_of(request.runtime.config)) is None:
             return wrapped(request)
         blocking = execute if is_repeated else wrapped
-        deferred = _deferred.get()
 
         async def in_loop() -> Any:  # the tool gets a new thread, so this one goes on if the wrapper gives the tool up
             try:
                 return await wrap_async(request, lambda passed: in_thread(lambda: blocking(passed)))
-            except GraphInterrupt:
-                if not (questions := calls.questions(request.runtime.config["configurable"]["checkpoint_ns"])):
-                    raise  # middleware has asked
-                deferred.append(questions)
+            except GraphInterrupt as question:
+                tool_asks = calls.questions(request.runtime.config["configurable"]["checkpoint_ns"])
+                if not tool_asks or type(node) is not ToolNode:  # a subclass may read results, or run calls in order
+                    raise
+                _deferred.get().append(question)
                 return ToolMessage("", tool_call_id="")  # _run_blocking drops it
 
         return wait_for(calls.loop, in_loop)
@@ -135,13 +135,15 @@ def _run_blocking(run: Callable[..., Any], input: Any, config: RunnableConfig, *
     before = _deferred.set(deferred)
     try:
         results = run(input, config, **arguments)
-    except GraphInterrupt:
+    except GraphInterrupt as question:
+        deferred.append(question)
+    except ParentCommand:  # its call runs again after the answers
         if not deferred:
             raise
     finally:
         _deferred.reset(before)
     if deferred:
-        raise deferred[-1]  # it has the questions of all calls
+        raise calls.questions(config["configurable"].get("checkpoint_ns", "")) or deferred[0]
     return results
 
 
