@@ -7,7 +7,7 @@ import openai
 import pytest
 from agents import Agent, OpenAIChatCompletionsModel, function_tool, set_tracing_disabled
 
-from attachments import CASES, Thread, converted, url_of
+from attachments import CASES, Thread, converted, url_of, with_images
 from runlog.openai_agents import invoke
 from stage import Stage
 
@@ -57,3 +57,42 @@ async def test_the_host_converts_the_files(stage: Stage, case: str) -> None:
         await invoke(run, desk, input=[item_of(one["role"], one["content"], converted) for one in run.messages])
 
     await thread.play(case, agent)
+
+
+@pytest.mark.parametrize("convert", [None, url_of, converted])
+@pytest.mark.parametrize(
+    ("second", "kept", "prompt"),
+    [
+        ("BAAD", [0, 2, 3], "GOOD note"),
+        ("BAAD", [2, 3], "note"),
+        ("BAAD", [0, 3], "GOOD"),
+        ("GOOD BAAD", [0, 3], "GOOD"),
+    ],
+)
+async def test_the_agent_trims_messages(stage: Stage, second: str, kept: list[int], prompt: str, convert: Any) -> None:
+    desk = desk_of(thread := Thread(stage))
+
+    async def agent(run: Any) -> None:
+        if len(run.messages) == 4:
+            run.messages[:] = [run.messages[at] for at in kept]
+        if convert:
+            await invoke(run, desk, input=[item_of(one["role"], one["content"], convert) for one in run.messages])
+        else:
+            await invoke(run, desk)
+
+    await stage.turn(agent, with_images("GOOD"))
+    await stage.turn(agent, with_images(second), "failed")
+    await stage.turn(agent, "Go on")
+    assert thread.prompts[2:] == [prompt]
+
+
+async def test_the_agent_moves_a_rejected_file_to_a_summary(stage: Stage) -> None:
+    desk = desk_of(thread := Thread(stage))
+
+    async def agent(run: Any) -> None:
+        run.messages[0] = run.messages[0] | {"id": "summary"}
+        await invoke(run, desk)
+
+    await stage.turn(lambda run: invoke(run, desk), with_images("BAAD"), "failed")
+    await stage.turn(agent, "Go on")
+    assert thread.prompts == ["BAAD", "note"]

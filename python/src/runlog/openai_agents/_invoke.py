@@ -10,7 +10,7 @@ from agents import Agent, FunctionTool, RunConfig, RunContextWrapper, Runner, Ru
 from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
-from .._attachments import attachments_of, read_rejected
+from .._attachments import attachments_of
 from .._conversation import LEFT_OUT, without_untrusted
 from .._events import needs_metadata
 from .._options import check_names, flag_of
@@ -31,6 +31,7 @@ from ._layout import stored_items
 from ._model import DurableModel
 from ._private import current_agent
 from ._refusals import check_run, checked_names
+from ._rejected import rejected_in
 from ._stream import name_of_model
 
 
@@ -81,7 +82,7 @@ async def invoke(
 
     async def history() -> list[Any]:
         with_ids = config.reasoning_item_id_policy != "omit"
-        accepted = (await read_rejected(run._execution, messages, model)).with_notes(messages)
+        accepted = (await rejected_in(run, model)).with_notes(messages)
         return input_items(accepted, await stored_items(run._execution, messages), reasoning_ids=with_ids)
 
     input = await _with_notes(run, options.pop("input"), model) if "input" in options else await history()
@@ -116,7 +117,7 @@ async def _with_notes(run: Run[Any], input: Any, model: str) -> Any:
     """The host can have made its own input from `run.messages`, with attachments that a provider has rejected."""
     if not isinstance(input, list) or not any(map(attachments_of, input)):
         return input
-    rejected = await read_rejected(run._execution, run.messages, model)
+    rejected = await rejected_in(run, model)
     return rejected.with_notes(input, LEFT_OUT | {"type": "input_text"})
 
 
