@@ -96,3 +96,15 @@ async def test_the_agent_moves_a_rejected_file_to_a_summary(stage: Stage) -> Non
     await stage.turn(lambda run: invoke(run, desk), with_images("BAAD"), "failed")
     await stage.turn(agent, "Go on")
     assert thread.prompts == ["BAAD", "note"]
+
+
+async def test_the_agent_loads_a_file_into_a_message(stage: Stage) -> None:
+    desk = desk_of(thread := Thread(stage))
+
+    async def agent(run: Any) -> None:
+        run.messages[0] = run.messages[0] | {"content": with_images("BAAD")["messages"][0]["content"]}
+        await invoke(run, desk)
+
+    await stage.turn(agent, "See upload 7", "failed")
+    await stage.turn(agent, "Go on")
+    assert thread.prompts == ["BAAD", "note"]

@@ -11,11 +11,12 @@ async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
 
     The result lacks the content of dropped messages. Otherwise a similar message would get their notes.
     """
-    branch, ids = run._execution.branch["messages"], {one.get("id") for one in run.messages}
+    own = {one.get("id"): one for one in run.messages}
+    branch = [own.get(one["id"], one) for one in run._execution.branch["messages"]]
     files = (await read_rejected(run._execution, branch, model)).files
-    kept = {file for file in files if branch[file.at]["id"] in ids}
+    kept = {file for file in files if branch[file.at]["id"] in own}
     moved = {name_of(part) for one in run.messages for part in attachments_of(one)} - {file.name for file in kept}
     return RejectedMessages(
-        [one if one["id"] in ids else {"id": one["id"]} for one in branch],
+        [own.get(one["id"], {"id": one["id"]}) for one in branch],
         [file for file in files if file in kept or file.name in moved],
     )
