@@ -44,7 +44,7 @@ func (s *servers) RequireLevel(ctx context.Context, level event.Level, feature s
 			s.level.Store(uint64(got.Level))
 			return nil
 		case !s.pause(waiting, n, 0):
-			return fmt.Errorf("%s: %s cannot be used yet: %w, or run with --hold-level", codeUpgradePending, feature, ErrUpgradePending)
+			return fmt.Errorf("%s: %s cannot be used yet: %w, or a node runs with --hold-level", codeUpgradePending, feature, ErrUpgradePending)
 		}
 		s.current.Store(s.next(s.current.Load(), 1))
 	}
