@@ -38,8 +38,10 @@ const (
 	// LevelChanges adds the kinds from 170 on: conditions, forgotten ids, and cancels of questions. From this level on,
 	// the changes of runs include deletions, purges and patches.
 	LevelChanges Level = 12
+	// LevelLifetimes adds the kinds from 190 on.
+	LevelLifetimes Level = 13
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelChanges
+	LevelCurrent = LevelLifetimes
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.

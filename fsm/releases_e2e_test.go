@@ -33,6 +33,7 @@ var releases = []struct {
 	{"06136c83", event.LevelArchive},
 	{"05d2caab", event.LevelRetries},
 	{"e089cd4c", event.LevelJobs},
+	{"56c10766", event.LevelChanges},
 }
 
 var seedsToRecord = flag.String("record", "", "seeds such as 1,2,3, whose logs TestReleasesAgree adds to testdata/recorded")
