@@ -1,6 +1,6 @@
 // The agents with their hosts and queues, and the schedules. An operator pauses and resumes agents here.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
-import { repeat } from "./vendor/lit-html/directives/repeat.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "./copy.js";
 import { hasJobs, jobsLevel, mayAnywhere, needsUpgrade } from "./node/caller.js";
 import { get, isTemporary, post, Problem } from "./node/request.js";

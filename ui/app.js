@@ -1,6 +1,6 @@
 // The frame of every page: navigation, the state of the connection, errors. The path says which view it shows, as it
 // says which resource the API returns.
-import { render, html, nothing } from "./vendor/lit-html/lit-html.js";
+import { render, html, nothing } from "./libraries/lit-html/lit-html.js";
 import { listenForSlash, searchBox } from "./find/box.js";
 import { authorization, signIn, signOut } from "./node/access.js";
 import { learnCaller } from "./node/caller.js";

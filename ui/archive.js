@@ -1,5 +1,5 @@
 // The state of the archive, on the page of the cluster.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { figure } from "./summary.js";
 import { ago, bytes, count, duration, number, roundDuration } from "./text/words.js";
 

@@ -1,5 +1,5 @@
 // Cancels or retries all runs of a filter: it counts them, asks, and shows the progress.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { cancelsQuestions, isUpgraded, mayAnywhere } from "./node/caller.js";
 import { get, isOfArchive, isTemporary, Problem, runPath, send, withCursor } from "./node/request.js";
 import { count, number } from "./text/words.js";

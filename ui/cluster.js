@@ -1,5 +1,5 @@
 // The nodes of the cluster, as the node sees them that serves this page.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { archive } from "./archive.js";
 import { copyCurl, curl } from "./copy.js";
 import { get, isTemporary, Problem } from "./node/request.js";

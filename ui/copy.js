@@ -1,5 +1,5 @@
 // Buttons that copy a text, for example the command that prints what the page shows.
-import { html } from "./vendor/lit-html/lit-html.js";
+import { html } from "./libraries/lit-html/lit-html.js";
 import { authorization } from "./node/access.js";
 
 /** @param {string} text */

@@ -1,5 +1,5 @@
 // The button that saves a conversation as a file.
-import { html } from "./vendor/lit-html/lit-html.js";
+import { html } from "./libraries/lit-html/lit-html.js";
 import { send } from "./node/request.js";
 
 /** @import { Frame } from "./types.d.ts" */

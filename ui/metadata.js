@@ -1,5 +1,5 @@
 // The metadata of a run or a thread.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { isUpgraded } from "./node/caller.js";
 import { bare } from "./text/markup.js";
 

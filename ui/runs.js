@@ -1,6 +1,6 @@
 // The list of runs. Its query has the filters of GET /v1/runs.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
-import { repeat } from "./vendor/lit-html/directives/repeat.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { Bulk } from "./bulk.js";
 import { Causes } from "./causes.js";
 import { copyCurl, curl } from "./copy.js";

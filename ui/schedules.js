@@ -1,6 +1,6 @@
 // The schedules on the page of the agents.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
-import { repeat } from "./vendor/lit-html/directives/repeat.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { counting, dateAndTime } from "./text/words.js";
 import { agentLink } from "./waiting.js";
 

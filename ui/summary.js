@@ -1,5 +1,5 @@
 // What a run or a thread is about, in a few words and numbers.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { bare } from "./text/markup.js";
 import { briefId, number, short } from "./text/words.js";
 import { tokensInWords } from "./tokens.js";

@@ -1,5 +1,5 @@
 // One thread: the conversation across its runs, its runs, and its questions.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "./copy.js";
 import { downloadMarkdown } from "./download.js";
 import { metadataChips } from "./metadata.js";

@@ -1,6 +1,6 @@
 // The list of threads, the latest activity first. Its query has the filters of GET /v1/threads.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
-import { repeat } from "./vendor/lit-html/directives/repeat.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "./copy.js";
 import { Filters } from "./find/filters.js";
 import { titleIn } from "./metadata.js";

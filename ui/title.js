@@ -1,5 +1,5 @@
 // The heading of a thread, and the form that changes its title. The title is a member of the thread's metadata.
-import { html } from "./vendor/lit-html/lit-html.js";
+import { html } from "./libraries/lit-html/lit-html.js";
 import { titleIn } from "./metadata.js";
 import { isUpgraded, may } from "./node/caller.js";
 import { post, threadPath } from "./node/request.js";

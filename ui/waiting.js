@@ -1,6 +1,6 @@
 // Runs that have no host: why they wait, and the queue of a thread.
-import { html, nothing } from "./vendor/lit-html/lit-html.js";
-import { repeat } from "./vendor/lit-html/directives/repeat.js";
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { repeat } from "./libraries/lit-html/directives/repeat.js";
 import { hasJobs } from "./node/caller.js";
 import { contentText } from "./run/call.js";
 import { plain } from "./text/markup.js";

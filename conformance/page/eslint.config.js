@@ -2,7 +2,7 @@ import js from "@eslint/js";
 import globals from "globals";
 
 export default [
-  { ignores: ["**/vendor/**", "**/node_modules/**", "**/*.d.ts"] },
+  { ignores: ["**/libraries/**", "**/node_modules/**", "**/*.d.ts"] },
   js.configs.recommended,
   {
     languageOptions: { ecmaVersion: 2025, globals: globals.browser },

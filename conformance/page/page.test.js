@@ -11,7 +11,7 @@ import { libraries } from "./vendor.js";
 after(stop);
 afterEach(closePages);
 
-test("ui/vendor has the libraries of package.json", () => {
+test("ui/libraries has the libraries of package.json", () => {
   for (const { path, content } of libraries()) assert.equal(readFileSync(path, "utf8"), content, `${path} differs: npm run vendor`);
 });
 

@@ -1,12 +1,12 @@
 // @ts-check
-// Copies the libraries of the page from npm to ui/vendor, with their licences. package.json names their versions.
+// Copies the libraries of the page from npm to ui/libraries, with their licences. package.json names their versions.
 // "npm run vendor" writes the files. A test compares them, so a changed version or a changed file is noticed.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-const from = join(import.meta.dirname, "node_modules"), to = join(import.meta.dirname, "../../ui/vendor");
+const from = join(import.meta.dirname, "node_modules"), to = join(import.meta.dirname, "../../ui/libraries");
 
-/** The files of the libraries: the name in ui/vendor, and the name in node_modules. */
+/** The files of the libraries: the name in ui/libraries, and the name in node_modules. */
 const files = Object.entries({
   "lit-html/LICENSE": "lit-html/LICENSE",
   "lit-html/lit-html.js": "lit-html/lit-html.js",

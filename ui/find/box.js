@@ -1,5 +1,5 @@
 // The search box at the top of every page.
-import { html } from "../vendor/lit-html/lit-html.js";
+import { html } from "../libraries/lit-html/lit-html.js";
 
 /** @param {URLSearchParams} query of the shown search. A new search keeps its filters */
 export function searchBox(query) {

@@ -1,5 +1,5 @@
 // Bars for the rows of a table. Each bar has its numbers beside it, and says them to a screen reader.
-import { html, svg } from "../vendor/lit-html/lit-html.js";
+import { html, svg } from "../libraries/lit-html/lit-html.js";
 import { duration, roundDuration } from "../text/words.js";
 
 /** A part that is not 0 is at least this many percent wide, so that one failure among thousands of calls is visible. */

@@ -1,6 +1,6 @@
 // The filters that the lists, a search and the statistics share. The page's query has those of the API, and "last" for a
 // period that ends now.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { changesLevel, hasThreadPrefix, isUpgraded, needsUpgrade } from "../node/caller.js";
 import { dateAndTime } from "../text/words.js";
 

@@ -1,5 +1,5 @@
 // The messages that contain some words. The query is that of GET /v1/search.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy.js";
 import { get, isTemporary } from "../node/request.js";
 import { marked, wordsOf } from "../text/marks.js";

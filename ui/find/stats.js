@@ -1,5 +1,5 @@
 // "Tools and tokens": which tools the runs called, and how many tokens they used. The query is that of GET /v1/stats.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy.js";
 import { get } from "../node/request.js";
 import { figure } from "../summary.js";

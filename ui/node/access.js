@@ -1,6 +1,6 @@
 // The key or ticket of a cluster with access control. It stays in this tab: it is never part of an address, and it is
 // forgotten when the tab is closed.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 
 /** @import { Problem } from "./request.js" */
 

@@ -1,5 +1,5 @@
 // Questions that have an answer: who gave it, and what it was.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { whoIs } from "../node/caller.js";
 import { bare } from "../text/markup.js";
 import { origin, wording } from "./cards.js";

@@ -1,7 +1,7 @@
 // What a waiting run asks a person, and the buttons that answer it. The answer is a new run of the thread, whose input has
 // it. The first answer counts.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
-import { repeat } from "../vendor/lit-html/directives/repeat.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "../copy.js";
 import { may } from "../node/caller.js";
 import { get, Problem, post, threadPath } from "../node/request.js";

@@ -1,5 +1,5 @@
 // The questions of all threads. The query is that of GET /v1/interrupts.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy.js";
 import { isUpgraded, needsUpgrade } from "../node/caller.js";
 import { followChanges, soon } from "../node/changes.js";

@@ -1,5 +1,5 @@
 // A tool call: its name, its arguments, how long it took, and its result.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { bare, output } from "../text/markup.js";
 import { bytes, counting, duration } from "../text/words.js";
 import { importOf } from "./imported.js";

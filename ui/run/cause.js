@@ -1,5 +1,5 @@
 // Why a run has failed: the agent's exception with its stack.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyText } from "../copy.js";
 import { bare } from "../text/markup.js";
 import { count } from "../text/words.js";

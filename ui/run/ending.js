@@ -1,5 +1,5 @@
 // What can end a run, and what has stopped it: its timeout, its caller, or an expired question.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { counting, dateAndTime, roundDuration } from "../text/words.js";
 import { either } from "../waiting.js";
 

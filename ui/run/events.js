@@ -1,7 +1,7 @@
 // The events of a run in rows of the same height. Only the rows in sight exist, so the last of a million events is as
 // near as the first. Step records get no rows.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
-import { repeat } from "../vendor/lit-html/directives/repeat.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { get, getText, isOfArchive, runPath } from "../node/request.js";
 import { json } from "../text/markup.js";
 import { count, epochColour, exactClock, number } from "../text/words.js";

@@ -1,6 +1,6 @@
 // The runs that belong to a run: the one that has called it, the one that it retries, its children, and the one that has taken its messages.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
-import { repeat } from "../vendor/lit-html/directives/repeat.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { get, Problem, runPath } from "../node/request.js";
 import { named } from "../summary.js";
 import { ago, briefId, count } from "../text/words.js";

@@ -1,5 +1,5 @@
 // The steps on the timeline: each step is a bar, and the steps inside it are below it.
-import { nothing, svg } from "../vendor/lit-html/lit-html.js";
+import { nothing, svg } from "../libraries/lit-html/lit-html.js";
 import { count, duration, shortened } from "../text/words.js";
 import { namer, spansOf, statusOf, treeOf, tries } from "./steps.js";
 

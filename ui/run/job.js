@@ -1,5 +1,5 @@
 // What a job was asked, and what it has returned. A chat has both in its transcript.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { getExact, runPath } from "../node/request.js";
 import { output } from "../text/markup.js";
 

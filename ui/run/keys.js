@@ -1,5 +1,5 @@
 // The keys of a run's page.
-import { html } from "../vendor/lit-html/lit-html.js";
+import { html } from "../libraries/lit-html/lit-html.js";
 
 /** The tabs, with the key of each. */
 export const tabs = /** @type {const} */ ({ transcript: ["Transcript", "t"], steps: ["Steps", "p"], tools: ["Tools", "o"], state: ["State", "s"], events: ["Events", "e"], run: ["Run", "r"] });

@@ -1,5 +1,5 @@
 // The two sides of a model step: what the model was told, and what it has answered.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { bare, output } from "../text/markup.js";
 
 /** @import { ModelAnswer, Step, Told } from "../types.d.ts" */

@@ -1,5 +1,5 @@
 // How the page of a run looks.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { copyCurl, curl } from "../copy.js";
 import { downloadMarkdown } from "../download.js";
 import { metadataChips } from "../metadata.js";

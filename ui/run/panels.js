@@ -1,6 +1,6 @@
 // The views beside the transcript: tool calls, the shared state, and the run's own record. events.js has the fourth.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
-import { repeat } from "../vendor/lit-html/directives/repeat.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { json } from "../text/markup.js";
 import { clock, count, counting, duration } from "../text/words.js";
 import { isRunning, outcome, took } from "./call.js";

@@ -1,5 +1,5 @@
 // The button that continues a failed or lost run, or the link to the run that does so.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { isUpgraded, may } from "../node/caller.js";
 import { Latest } from "../node/latest.js";
 import { get, post, Problem, runPath } from "../node/request.js";

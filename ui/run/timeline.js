@@ -1,5 +1,5 @@
 // The timeline of a run: which host held it, when it wrote, which steps and tools ran, and when nothing happened.
-import { html, nothing, svg } from "../vendor/lit-html/lit-html.js";
+import { html, nothing, svg } from "../libraries/lit-html/lit-html.js";
 import { clock, count, duration, epochColour, roughly, shortened } from "../text/words.js";
 import { awaited } from "../waiting.js";
 import { outcome } from "./call.js";

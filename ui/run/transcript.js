@@ -1,6 +1,6 @@
 // A transcript: messages with their tool calls, and a line where the run waited, another host took over or an answer was withdrawn.
-import { html, nothing } from "../vendor/lit-html/lit-html.js";
-import { repeat } from "../vendor/lit-html/directives/repeat.js";
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { markdown, output, plain } from "../text/markup.js";
 import { clock, count, duration, epochColour, exactClock } from "../text/words.js";
 import { awaited } from "../waiting.js";

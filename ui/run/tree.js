@@ -1,6 +1,6 @@
 // The view "Steps": the tree of a run's steps. A step opens to its attempts, its result and its error.
-import { html, nothing, svg } from "../vendor/lit-html/lit-html.js";
-import { repeat } from "../vendor/lit-html/directives/repeat.js";
+import { html, nothing, svg } from "../libraries/lit-html/lit-html.js";
+import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { bare, output } from "../text/markup.js";
 import { bytes, count, counting, dateAndTime, duration, epochMark, exactClock, number, short } from "../text/words.js";
 import { sumOf, tokensInWords } from "../tokens.js";

@@ -1,5 +1,5 @@
 // Finds the words of a search in a text, so that the page can mark them. The node decides what a hit is.
-import { html } from "../vendor/lit-html/lit-html.js";
+import { html } from "../libraries/lit-html/lit-html.js";
 
 /** A letter with its accents, or white space. Korean syllables can be written as several code points, too. */
 const unit = /\s+|[^\p{M}][\p{M}\u1160-\u11ff]*|\p{M}+/gu;

@@ -1,10 +1,10 @@
 // Texts of agents, tools and users are not trusted. Only this file turns text into markup, and all of it goes through
 // DOMPurify. The Content-Security-Policy of the page is a second barrier.
-import { html } from "../vendor/lit-html/lit-html.js";
-import { unsafeHTML } from "../vendor/lit-html/directives/unsafe-html.js";
-import DOMPurify from "../vendor/dompurify/dompurify.js";
-import { Marked } from "../vendor/marked/marked.js";
-import { AnsiUp } from "../vendor/ansi_up/ansi_up.js";
+import { html } from "../libraries/lit-html/lit-html.js";
+import { unsafeHTML } from "../libraries/lit-html/directives/unsafe-html.js";
+import DOMPurify from "../libraries/dompurify/dompurify.js";
+import { Marked } from "../libraries/marked/marked.js";
+import { AnsiUp } from "../libraries/ansi_up/ansi_up.js";
 import { indent, pretty } from "./json.js";
 import { number } from "./words.js";
 

@@ -1,5 +1,5 @@
 // Numbers, times and durations in words.
-import { html } from "../vendor/lit-html/lit-html.js";
+import { html } from "../libraries/lit-html/lit-html.js";
 
 const second = 1000, minute = 60 * second, hour = 60 * minute, day = 24 * hour;
 
