@@ -2,11 +2,7 @@ package projection
 
 import "github.com/runlog/runlog/event"
 
-// outlineVersion is the version of the layout that MarshalBinary writes: the epochs, the grain, the bursts, the
-// messages, the names, the open chunk streams.
-const outlineVersion = 3
-
-// MarshalBinary returns the fold.
+// MarshalBinary returns the fold: the epochs, the grain, the bursts, the messages, the names, the open chunk streams.
 func (o *outlineFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(KindOutline, outlineVersion, o.Size())
 	e.Uvarint(uint64(len(o.epochs)))

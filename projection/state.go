@@ -32,10 +32,7 @@ func (s *stateFold) AppendJSON(dst []byte) []byte { return s.doc.appendJSON(dst)
 // Size estimates the serialised size in bytes.
 func (s *stateFold) Size() int { return s.doc.size + 8 }
 
-// stateVersion is the layout that MarshalBinary writes: kind, version, set, the state's JSON.
-const stateVersion = 1
-
-// MarshalBinary returns the fold.
+// MarshalBinary returns the fold: whether the state is set, and its JSON.
 func (s *stateFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(KindState, stateVersion, s.Size())
 	e.Flag(s.set)

@@ -2,11 +2,6 @@ package projection
 
 import "github.com/runlog/runlog/event"
 
-// toolsVersion is the version of the layout that MarshalBinary writes: the calls in order, the numbers of the calls
-// that the current run started, the current run, the names, the open chunk streams. Version 4 had no failed marks and
-// no timestamps.
-const toolsVersion = 5
-
 // Bits of a call's flags.
 const (
 	callEnded       = 1 << 0
@@ -17,7 +12,8 @@ const (
 	callFailed      = 1 << 5
 )
 
-// MarshalBinary returns the fold.
+// MarshalBinary returns the fold: the calls in order, the numbers of the calls that the current run started, the
+// current run, the names, the open chunk streams.
 func (t *toolsFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(KindTools, toolsVersion, t.Size())
 	e.Uvarint(uint64(len(t.list)))

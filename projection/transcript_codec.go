@@ -1,11 +1,7 @@
 package projection
 
-// transcriptVersion is the version of the layout that MarshalBinary writes: the messages (each once), their places in
-// the array, the calls whose arguments are being sent, the names, the open chunk streams, the open spans. Version 3 kept
-// withdrawn messages.
-const transcriptVersion = 4
-
-// MarshalBinary returns the fold.
+// MarshalBinary returns the fold: the messages (each once), their places in the array, the calls whose arguments are
+// being sent, the names, the open chunk streams, the open spans.
 func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(KindTranscript, transcriptVersion, t.Size())
 	number := make(map[*message]int, t.conv.len)

@@ -1,0 +1,96 @@
+//go:build e2e
+
+package projection
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/corpus"
+)
+
+// Two commits with the same version of a fold must write the same checkpoints. The earlier code gets today's inputs, so the
+// script that comes with a corrected rule shows the difference.
+func TestChangedFoldHasNewVersion(t *testing.T) {
+	runs := runsToCompare(t)
+	input, err := json.Marshal(runs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	today := checkpointsIn(t, "..", input)
+	raised := strings.TrimSpace(string(outputOf(t, ".", nil, "git", "log", "-1", "--format=%h", "--", "versions.go")))
+	for _, commit := range []string{raised, raised + "^", "e089cd4c"} { // the parent, because a commit can raise too few versions
+		dir := t.TempDir()
+		source := outputOf(t, "..", nil, "git", "archive", commit, "go.mod", "go.sum", "event", "internal", "projection")
+		outputOf(t, dir, source, "tar", "-x")
+		for kind, checkpoints := range checkpointsIn(t, dir, input) {
+			for i, old := range checkpoints {
+				if now := today[kind][i]; old[1] == now[1] && !bytes.Equal(old, now) {
+					t.Errorf("raise %sVersion: commit %s computes another fold from\n%s", kind, commit, bytes.Join(runs[i], []byte("\n")))
+					break
+				}
+			}
+		}
+	}
+}
+
+// runsToCompare returns the events of each beginning of each script, of the other test runs, and of drawn runs.
+func runsToCompare(t *testing.T) (runs [][][]byte) {
+	add := func(run []event.Record) {
+		var events [][]byte
+		for _, r := range run {
+			events = append(events, r.Raw)
+		}
+		runs = append(runs, events)
+	}
+	eachScript(t, "testdata/script/*.txtar", func(_ *testing.T, lines []string) {
+		var events []json.RawMessage
+		for _, line := range lines {
+			if !strings.HasPrefix(line, ">") {
+				events = append(events, expand(line))
+				add(records(events))
+			}
+		}
+	})
+	for _, r := range ownRuns(t) {
+		add(r.records)
+	}
+	for _, r := range corpus.HandMade(t) {
+		add(records(r.Events))
+	}
+	for seed := range 1000 {
+		add(rapid.Custom(anyRun).Example(seed))
+	}
+	return runs
+}
+
+// checkpointsIn returns the checkpoints that the module in a folder writes.
+func checkpointsIn(t *testing.T, module string, input []byte) (checkpoints map[Kind][][]byte) {
+	program, err := filepath.Abs("testdata/checkpointer/main.go")
+	if err == nil {
+		err = json.Unmarshal(outputOf(t, module, input, "go", "run", program), &checkpoints)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return checkpoints
+}
+
+func outputOf(t *testing.T, dir string, input []byte, command ...string) []byte {
+	t.Helper()
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Dir, cmd.Stdin, cmd.Stderr = dir, bytes.NewReader(input), os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%v: %v", command, err)
+	}
+	return out
+}
