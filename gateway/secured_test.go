@@ -226,3 +226,25 @@ func TestTransition(t *testing.T) {
 		t.Error("open requests are not counted")
 	}
 }
+
+// The counter also sees clients that have a key but no TLS, health checks, and readers that stay connected.
+func TestTransitionCountsEveryClient(t *testing.T) {
+	root := event.NewAccessKey()
+	inTransition := func(cfg *Config) {
+		cfg.Access = access.New(access.Config{Roots: oneRoot{root}, Transition: true, NeedsTLS: true})
+	}
+	inBubble(t, inTransition, func(t *testing.T, h *harness) {
+		h.must(201, "POST", "/v1/runs", `{"runId":"r"}`, "Authorization", "Bearer "+root.Text())
+		h.must(200, "GET", "/healthz", "")
+		reader := h.sse("/v1/runs/r/events")
+		time.Sleep(25 * time.Second)
+		reader.close()
+		time.Sleep(time.Minute)
+		metrics := string(h.get("/metrics").body)
+		for route, count := range map[string]string{"POST /v1/runs": "1", "GET /healthz": "1", "GET /v1/runs/:runId/events": "3"} {
+			if !strings.Contains(metrics, `runlog_open_requests_total{route="`+route+`"} `+count+"\n") {
+				t.Errorf("the count of %s is not %s", route, count)
+			}
+		}
+	})
+}

@@ -147,7 +147,7 @@ func (c *Config) complete() error {
 	c.Logger = slog.New(newThrottledLog(cmp.Or(c.Logger, slog.New(slog.DiscardHandler)).Handler()))
 	c.log = c.Logger.With("node", c.ID)
 	if s := c.Security; s.Folder != nil {
-		c.access = access.New(access.Config{Roots: s.Folder, NodeOf: s.nodeOf, Transition: s.Transition, Logger: c.log})
+		c.access = access.New(access.Config{Roots: s.Folder, NodeOf: s.nodeOf, Transition: s.Transition, NeedsTLS: !s.PlainHTTP, Logger: c.log})
 	}
 	return nil
 }

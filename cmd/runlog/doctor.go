@@ -70,6 +70,9 @@ func settingsOfNode(file string) (*serveCmd, error) {
 // check examines the configuration, the machine and the other nodes instead of serving.
 func (c *serveCmd) check(ctx context.Context, t *cli.Terminal) error {
 	var e doctor.Examination
+	if !dirlock.Taken(c.Data) {
+		e.Starting = c.ID
+	}
 	if err := c.examine(ctx, &e); err != nil {
 		return err
 	}

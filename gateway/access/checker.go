@@ -30,6 +30,8 @@ type Config struct {
 	NodeOf func(*http.Request) string
 	// Transition serves requests without a credential as if there were no access control, and counts them.
 	Transition bool
+	// NeedsTLS says that the node accepts only TLS after the transition. Requests without TLS are then counted, too.
+	NeedsTLS bool
 	// Logger gets the audit log. If it is nil, the log is discarded.
 	Logger *slog.Logger
 }
@@ -93,7 +95,8 @@ func New(cfg Config) *Checker {
 		cfg: cfg, now: time.Now, verified: verified, lookups: newLookups(),
 		streams: openStreams{byTicket: map[[sha256.Size]byte]int{}}, audit: newAudit(cfg.Logger),
 		open: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "runlog_open_requests_total", Help: "Requests without a credential that --transition allowed, by route.",
+			Name: "runlog_open_requests_total",
+			Help: "Requests without a credential or without TLS that --transition allowed, by route. A long request counts again every 10 s.",
 		}, []string{"route"}),
 	}
 }

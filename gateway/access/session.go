@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gin-gonic/gin"
 
@@ -29,6 +30,7 @@ type session struct {
 	credential *credential
 	on         string // an id, for the audit log
 	audited    bool
+	recount    *time.Timer // not nil if the request works only because of --transition
 
 	next, previous *session // in the list of open requests
 }
@@ -72,6 +74,9 @@ func (k *Checker) Serve(c *gin.Context, route string, need, h func(*gin.Context)
 	s.Context, s.cancel = context.WithCancelCause(raftlog.WithPermit(c.Request.Context(), s))
 	c.Request = c.Request.WithContext(s)
 	defer s.end()
+	if k.cfg.Transition && k.cfg.NeedsTLS && c.Request.TLS == nil {
+		s.countOpen()
+	}
 	err := need(c)
 	if err == nil {
 		err = h(c)
@@ -86,6 +91,9 @@ func (k *Checker) Serve(c *gin.Context, route string, need, h func(*gin.Context)
 func (s *session) end() {
 	if s.credential != nil {
 		s.checker.requests.remove(s)
+	}
+	if s.recount != nil {
+		s.recount.Stop()
 	}
 	s.cancel(nil)
 }
@@ -121,7 +129,7 @@ func (s *session) identify(c *gin.Context) error {
 		return err
 	case who == nil:
 		s.open = true
-		s.checker.open.WithLabelValues(s.route).Inc()
+		s.countOpen()
 		if s.Value(foreignPageKey{}) != nil {
 			delete(h, "Access-Control-Allow-Origin")
 		}

@@ -37,7 +37,7 @@ func (f *CredentialFile) ReadAccess() (*client.Access, error) {
 // NoServers is the error of an access file that does not say where the cluster is.
 const NoServers = "--access: the file names no servers: add --server URL"
 
-// Client returns a client for the cluster. It sets c.Server if the flag is missing.
+// Client returns a client for the cluster. It sets c.Server to the addresses that the client uses.
 func (c *Connection) Client() (*client.Client, error) { return c.PatientClient(0) }
 
 // PatientClient returns a client that retries for d. 0 means the client's default.
@@ -55,6 +55,7 @@ func (c *Connection) PatientClient(d time.Duration) (*client.Client, error) {
 		}
 		c.Server = DevServers
 	}
+	c.Server = PreferTLS(c.Server, access)
 	cl, err := client.New(client.Config{Servers: c.Server, Access: access, RetryFor: d})
 	if err != nil {
 		return nil, UsageError(err.Error())

@@ -15,20 +15,21 @@ import (
 )
 
 // Cluster checks the cluster as one of its nodes sees it: its leader, its nodes, and the addresses that they tell to
-// others.
-func Cluster(r *Report, c *client.Cluster) {
+// others. starting is the id of a node that is checked before its start, or "".
+func Cluster(r *Report, c *client.Cluster, starting string) {
+	outage := outageLevel(c, starting)
 	if c.Leader == "" {
-		r.add(Problem, "leader", "start a majority of the nodes, then run: runlog cluster status", "the cluster has no leader, so nothing can be written")
+		r.add(outage, "leader", "start a majority of the nodes, then run: runlog cluster status", "the cluster has no leader, so nothing can be written")
 	} else {
 		r.ok("leader", "%s leads cluster %s", c.Leader, c.ClusterID)
 	}
 	hashes := map[string]bool{}
 	for _, n := range c.Nodes {
 		subject := "node " + n.ID
-		switch n.Role {
-		case "unreachable":
-			r.add(Problem, subject, "on "+n.ID+": sudo systemctl status runlog", "does not answer the other nodes at %s", n.Raft)
-		case "stranger":
+		switch {
+		case n.Role == "unreachable" && n.ID != starting:
+			r.add(outage, subject, "on "+n.ID+": sudo systemctl status runlog", "does not answer the other nodes at %s", n.Raft)
+		case n.Role == "stranger":
 			r.add(Problem, subject, "runlog cluster remove "+n.ID, "answers with another data directory than the cluster knows")
 		}
 		if n.HoldsLevel {
@@ -47,6 +48,17 @@ func Cluster(r *Report, c *client.Cluster) {
 	if len(hashes) > 1 {
 		r.add(Problem, "state", "runlog cluster status", "the states of the nodes differ at entry %d", c.ComparedIndex)
 	}
+}
+
+// outageLevel returns the level of findings about a missing leader, and about nodes that do not serve. They are no reason to
+// keep a member from starting: the nodes of a new cluster start one after the other.
+func outageLevel(c *client.Cluster, starting string) Level {
+	for _, n := range c.Nodes {
+		if n.ID == starting {
+			return Warning
+		}
+	}
+	return Problem
 }
 
 // everywhere reports whether addr stands for all addresses of a machine.
@@ -75,8 +87,9 @@ var nextStep = map[string]string{
 // clockLimit is the difference between two clocks that is reported. The Date header has seconds only.
 const clockLimit = 2 * time.Second
 
-// Ready asks the node at a URL whether it can serve requests, and compares its clock with this machine's.
-func Ready(ctx context.Context, r *Report, hc *http.Client, url string) {
+// Ready asks the node at a URL whether it can serve requests, and compares its clock with this machine's. outage is the level
+// of the finding that it cannot.
+func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage Level) {
 	ctx, cancel := context.WithTimeout(ctx, peerPatience)
 	defer cancel()
 	began := time.Now()
@@ -86,7 +99,7 @@ func Ready(ctx context.Context, r *Report, hc *http.Client, url string) {
 		resp, err = hc.Do(req)
 	}
 	if plain, ok := strings.CutPrefix(url, "https"); ok && errors.Is(err, http.ErrSchemeMismatch) {
-		Ready(ctx, r, hc, "http"+plain) // a proxy in front of the node provides TLS
+		Ready(ctx, r, hc, "http"+plain, outage) // a proxy in front of the node provides TLS
 		return
 	}
 	if err != nil {
@@ -111,7 +124,7 @@ func Ready(ctx context.Context, r *Report, hc *http.Client, url string) {
 			if next == "" {
 				next = "curl " + url + "/readyz"
 			}
-			r.add(Problem, url, next, "not ready: %s: %s", c.Name, c.Detail)
+			r.add(outage, url, next, "not ready: %s: %s", c.Name, c.Detail)
 		}
 	}
 	if body.Ready {

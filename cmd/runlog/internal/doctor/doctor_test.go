@@ -193,7 +193,7 @@ func TestCluster(t *testing.T) {
 		{ID: "n1", Role: "follower", Raft: "0.0.0.0:1", HTTP: "a:1", StateHash: "1", HoldsLevel: true},
 		{ID: "n2", Role: "unreachable", Raft: "b:1", HTTP: "[::]:1", StateHash: "2"},
 		{ID: "n3", Role: "stranger", Raft: "c:1", HTTP: "c:1"},
-	}})
+	}}, "")
 	expect(t, &r, Problem, "no leader")
 	expect(t, &r, Warning, "holds the cluster at level 11")
 	expect(t, &r, Problem, "0.0.0.0:1")

@@ -28,10 +28,11 @@ import (
 
 // Examination collects findings about a node and its cluster.
 type Examination struct {
-	Report  Report
-	Servers []string       // URLs of nodes. If it is empty, Node sets it
-	Access  *client.Access // nil: no credential
-	trust   *tls.Config    // nil: from Access, or the default
+	Report   Report
+	Servers  []string       // URLs of nodes. If it is empty, Node sets it
+	Access   *client.Access // nil: no credential
+	Starting string         // the id of a node that is checked before its start, or ""
+	trust    *tls.Config    // nil: from Access, or the default
 }
 
 // Node examines the machine and the data of a node, and greets the other members. unusable is why the node cannot use
@@ -113,6 +114,7 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 	if len(e.Servers) == 0 {
 		return
 	}
+	e.Servers = cli.PreferTLS(e.Servers, e.Access)
 	ownFolder := e.trust != nil
 	if e.trust == nil && e.Access != nil && e.Access.CA != "" {
 		var err error
@@ -147,7 +149,7 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 		})
 		return
 	}
-	Cluster(&e.Report, &cluster)
+	Cluster(&e.Report, &cluster, e.Starting)
 	if cluster.Leader != "" {
 		askArchive(ctx, &e.Report, cl)
 	}
@@ -167,7 +169,7 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 	transport := &http.Transport{TLSClientConfig: e.trust, Proxy: http.ProxyFromEnvironment}
 	defer transport.CloseIdleConnections()
 	for _, url := range urls {
-		Ready(ctx, &e.Report, &http.Client{Transport: transport}, url)
+		Ready(ctx, &e.Report, &http.Client{Transport: transport}, url, outageLevel(&cluster, e.Starting))
 		if cluster.Leader != "" {
 			askNodeArchive(ctx, &e.Report, client.Config{Servers: []string{url}, RetryFor: time.Second, TLS: e.trust, Access: e.Access})
 		}
