@@ -10,8 +10,12 @@ info:
     of an id. So a client can repeat its percent-encoded path, from /v1/ on and without the query, in the header Runlog-Path.
 servers:
   - url: /
+security:
+  - {}
+  - bearer: []
 tags:
   - name: runs
+  - name: takeover
   - name: events
   - name: projections
   - name: streams
@@ -37,6 +41,7 @@ paths:
         Idempotency-Key gets an id that is computed from the key, and that does not sort by time. The key belongs to the tenant, or to the thread for a ticket without write.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
+        - $ref: "#/components/parameters/IfAbsent"
         - {name: Runlog-Now, in: header, description: "The caller's clock, in ms since 1970. If it is more than 2 s behind the cluster's, startAt moves by the difference.", schema: {$ref: "#/components/schemas/Number"}}
       requestBody:
         required: false
@@ -120,7 +125,7 @@ paths:
               type: object
               minProperties: 1
               properties:
-                metadata: {type: object}
+                metadata: {type: object, additionalProperties: true}
                 retainMs: {$ref: "#/components/schemas/RetainMs"}
       responses:
         "200":
@@ -158,7 +163,8 @@ paths:
         not. A run that an append creates is strict and has no lease.
       parameters:
         - $ref: "#/components/parameters/RunEpoch"
-        - {name: Expected-Offset, in: header, description: "The tail that the writer expects. If the run has another tail, nothing is written.", schema: {$ref: "#/components/schemas/Number"}}
+        - $ref: "#/components/parameters/ExpectedOffset"
+        - $ref: "#/components/parameters/IfAbsent"
         - {name: Producer-Id, in: header, description: A request has all three producer headers or none., schema: {$ref: "#/components/schemas/Id"}}
         - {name: Producer-Epoch, in: header, schema: {$ref: "#/components/schemas/Number"}}
         - {name: Producer-Seq, in: header, description: "The number of the producer's request, counted from 0.", schema: {$ref: "#/components/schemas/Number"}}
@@ -166,10 +172,7 @@ paths:
         required: true
         content:
           application/json:
-            schema:
-              oneOf:
-                - $ref: "#/components/schemas/Event"
-                - {type: array, minItems: 1, maxItems: 1000, items: {$ref: "#/components/schemas/Event"}}
+            schema: {$ref: "#/components/schemas/Batch"}
           application/x-ndjson:
             schema: {type: string}
       responses:
@@ -219,7 +222,7 @@ paths:
                 properties:
                   events: {type: array, items: {$ref: "#/components/schemas/Envelope"}}
                   tail: {$ref: "#/components/schemas/Number"}
-                  next: {type: integer, description: "With records=false: the offset at which the next page begins."}
+                  next: {type: integer, format: int64, description: "With records=false: the offset at which the next page begins."}
                   ended: {type: boolean}
             application/x-ndjson:
               schema: {type: string, description: One raw event or envelope per line.}
@@ -266,7 +269,7 @@ paths:
                 type: object
                 required: [records, next, tail]
                 properties:
-                  records: {type: array, items: {oneOf: [{$ref: "#/components/schemas/Envelope"}, {type: array, minItems: 4, maxItems: 5, items: {nullable: true}}]}}
+                  records: {type: array, items: {oneOf: [{$ref: "#/components/schemas/Envelope"}, {type: array, minItems: 4, maxItems: 5, items: {}}]}}
                   next: {$ref: "#/components/schemas/Number"}
                   tail: {$ref: "#/components/schemas/Number"}
                   earlier: {type: array, items: {$ref: "#/components/schemas/EarlierStep"}}
@@ -277,7 +280,7 @@ paths:
                       type: object
                       required: [event]
                       properties:
-                        event: {type: object}
+                        event: {type: object, additionalProperties: true}
                         events: {type: array, description: The events to which the record refers., items: {$ref: "#/components/schemas/Event"}}
                         optional: {type: boolean, description: "The step began after a failure that runs again, so the agent need not call it."}
                   retriedCalls: {type: array, description: The ids of the calls that the failed runs have made., items: {type: string}}
@@ -322,7 +325,7 @@ paths:
                       properties:
                         instructions: {type: string}
                         tools: {type: array, items: {type: string}}
-                        settings: {type: object, description: With the names of the library or the provider.}
+                        settings: {type: object, additionalProperties: true, description: With the names of the library or the provider.}
                   returned: {type: string, description: "The first 32 KiB of the JSON that the agent of a child has returned, unless it is the run's result."}
                   tail: {$ref: "#/components/schemas/Number"}
         default: {$ref: "#/components/responses/Problem"}
@@ -343,7 +346,7 @@ paths:
                 type: object
                 required: [input]
                 properties:
-                  input: {type: object, nullable: true}
+                  input: {type: object, additionalProperties: true, nullable: true}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/usage:
     parameters:
@@ -408,11 +411,11 @@ paths:
                   runId: {$ref: "#/components/schemas/Id"}
                   threadId: {$ref: "#/components/schemas/Id"}
                   offset: {$ref: "#/components/schemas/Number"}
-                  messages: {type: array, items: {type: object, required: [id, role]}}
+                  messages: {$ref: "#/components/schemas/Messages"}
                   messagesOmitted: {$ref: "#/components/schemas/Number"}
-                  messagesKept: {type: integer, description: With known. So many messages of the earlier answer come before these.}
+                  messagesKept: {type: integer, format: int64, description: With known. So many messages of the earlier answer come before these.}
                   known: {type: string, description: With known. The value for the next request.}
-                  runIdsKept: {type: integer, description: The same as messagesKept for runIds.}
+                  runIdsKept: {type: integer, format: int64, description: The same as messagesKept for runIds.}
                   runIds: {type: array, description: "With scope=branch: the runs of the branch, the oldest first.", items: {$ref: "#/components/schemas/Id"}}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
         "304": {$ref: "#/components/responses/NotModified"}
@@ -459,7 +462,7 @@ paths:
                 required: [offset, state]
                 properties:
                   offset: {$ref: "#/components/schemas/Number"}
-                  state: {nullable: true}
+                  state: {}
         "304": {$ref: "#/components/responses/NotModified"}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/markdown:
@@ -790,12 +793,12 @@ paths:
                 type: object
                 required: [runs]
                 properties:
-                  now: {type: integer, description: "The time of the log, if the claim has got a run."}
-                  clock: {type: integer, description: "With now: the time of day, by which questions expire. The log's time can be ahead of it."}
-                  leaps: {type: integer, description: "With now: by how many ms the log's time has moved between the terms of leaders. If this has grown since an earlier claim, up to that much less time may have passed than now says."}
-                  skippedMs: {type: integer, description: "Only at a temporary node: the sum of its skips when the lease began."}
-                  stayMs: {type: integer, description: "How long a host may keep one of these runs while it only waits for children, if a replay would be expensive. It is absent if the agent has a concurrency, because the run would use one of those places."}
-                  waitedMs: {type: integer, description: The leases began at least this long after the request was sent.}
+                  now: {type: integer, format: int64, description: "The time of the log, if the claim has got a run."}
+                  clock: {type: integer, format: int64, description: "With now: the time of day, by which questions expire. The log's time can be ahead of it."}
+                  leaps: {type: integer, format: int64, description: "With now: by how many ms the log's time has moved between the terms of leaders. If this has grown since an earlier claim, up to that much less time may have passed than now says."}
+                  skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}
+                  stayMs: {type: integer, format: int64, description: "How long a host may keep one of these runs while it only waits for children, if a replay would be expensive. It is absent if the agent has a concurrency, because the run would use one of those places."}
+                  waitedMs: {type: integer, format: int64, description: The leases began at least this long after the request was sent.}
                   runs:
                     type: array
                     items:
@@ -809,21 +812,21 @@ paths:
                         tail: {$ref: "#/components/schemas/Number"}
                         expiresInMs: {$ref: "#/components/schemas/Number"}
                         takeoverMs: {$ref: "#/components/schemas/Number"}
-                        takeovers: {type: integer, description: The deaths of hosts that count against the run.}
+                        takeovers: {type: integer, format: int64, description: The deaths of hosts that count against the run.}
                         callerRunId: {$ref: "#/components/schemas/Id"}
                         callerStatus: {$ref: "#/components/schemas/Status"}
                         limit: {$ref: "#/components/schemas/Limit"}
                         keepWaiting: {type: boolean}
                         priority: {$ref: "#/components/schemas/Priority"}
-                        scheduledAt: {type: integer, description: As in the run.}
+                        scheduledAt: {type: integer, format: int64, description: As in the run.}
                         retryOf: {type: string, description: "The failed run that this one continues. Then input, messages and createdBy are those of firstRunId."}
                         firstRunId: {type: string}
                         createdBy: {$ref: "#/components/schemas/Creator"}
-                        input: {type: object, description: "The input of RUN_STARTED. It is absent, like messages, if the answer would be too large or too late."}
+                        input: {type: object, additionalProperties: true, description: "The input of RUN_STARTED. It is absent, like messages, if the answer would be too large or too late."}
                         messages: {$ref: "#/components/schemas/Messages"}
-                        metadata: {type: object, description: "The metadata of the run, or an empty object. If it is absent, read the run."}
-                        records: {type: array, maxItems: 0, items: {type: object}, description: "Present, like earlier, only if the host need not read the step records, because there are none."}
-                        earlier: {type: array, maxItems: 0, items: {type: object}}
+                        metadata: {type: object, additionalProperties: true, description: "The metadata of the run, or an empty object. If it is absent, read the run."}
+                        records: {type: array, maxItems: 0, items: {type: object, additionalProperties: true}, description: "Present, like earlier, only if the host need not read the step records, because there are none."}
+                        earlier: {type: array, maxItems: 0, items: {type: object, additionalProperties: true}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/agents:
     get:
@@ -848,10 +851,10 @@ paths:
                         - type: object
                           required: [hosts, running, waiting, oldestReadyMs]
                           properties:
-                            hosts: {type: integer, description: "The holders that have a claim open, or had one within its leaseMs. A new leader counts them again."}
-                            running: {type: integer, description: The open runs without a wait.}
-                            waiting: {type: object, description: The number of open runs for each reason to wait. A reason without runs is absent., additionalProperties: {type: integer}}
-                            oldestReadyMs: {type: integer, description: "How long the oldest run that a claim could get now has waited, or 0."}
+                            hosts: {type: integer, format: int64, description: "The holders that have a claim open, or had one within its leaseMs. A new leader counts them again."}
+                            running: {type: integer, format: int64, description: The open runs without a wait.}
+                            waiting: {type: object, description: The number of open runs for each reason to wait. A reason without runs is absent., additionalProperties: {type: integer, format: int64}}
+                            oldestReadyMs: {type: integer, format: int64, description: "How long the oldest run that a claim could get now has waited, or 0."}
         default: {$ref: "#/components/responses/Problem"}
     patch:
       operationId: pauseAgents
@@ -954,7 +957,7 @@ paths:
               type: object
               additionalProperties: false
               properties:
-                until: {type: integer, nullable: true, description: "Milliseconds since 1970, at most 400 days ahead. Not with waitMs."}
+                until: {type: integer, format: int64, nullable: true, description: "Milliseconds since 1970, at most 400 days ahead. Not with waitMs."}
                 message: {type: boolean, nullable: true, description: The run's inbox is not empty.}
                 calls: {type: array, nullable: true, maxItems: 10000, description: One of the calls with these keys has ended., items: {type: string}}
                 waitMs: {type: integer, nullable: true, minimum: 0, maximum: 60000}
@@ -1011,13 +1014,13 @@ paths:
         required: true
         content:
           application/json:
-            schema: {type: object, required: [ms], additionalProperties: false, properties: {ms: {type: integer, minimum: 0, description: At most 400 days.}}}
+            schema: {type: object, required: [ms], additionalProperties: false, properties: {ms: {type: integer, format: int64, minimum: 0, description: At most 400 days.}}}
       responses:
         "200":
           description: The time of the log, and the sum of all skips.
           content:
             application/json:
-              schema: {type: object, required: [now, skippedMs], properties: {now: {type: integer}, skippedMs: {type: integer}, warning: {type: string, description: Names a run that still worked at the jump.}}}
+              schema: {type: object, required: [now, skippedMs], properties: {now: {type: integer, format: int64}, skippedMs: {type: integer, format: int64}, warning: {type: string, description: Names a run that still worked at the jump.}}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/test/clock:
     post:
@@ -1033,15 +1036,15 @@ paths:
               type: object
               additionalProperties: false
               properties:
-                round: {type: integer, description: "That of the last answer, or 0."}
-                waiting: {type: array, items: {type: object, required: [runId, epoch], properties: {runId: {type: string}, epoch: {type: integer}}}}
+                round: {type: integer, format: int64, description: "That of the last answer, or 0."}
+                waiting: {type: array, items: {type: object, required: [runId, epoch], properties: {runId: {type: string}, epoch: {type: integer, format: int64}}}}
                 waitMs: {type: integer, minimum: 0, maximum: 60000}
       responses:
         "200":
           description: The round, and the sum of all skips.
           content:
             application/json:
-              schema: {type: object, required: [round, skippedMs], properties: {round: {type: integer}, skippedMs: {type: integer}}}
+              schema: {type: object, required: [round, skippedMs], properties: {round: {type: integer, format: int64}, skippedMs: {type: integer, format: int64}}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/inbox:
     parameters:
@@ -1060,7 +1063,7 @@ paths:
       requestBody:
         content:
           application/json:
-            schema: {type: object}
+            schema: {type: object, additionalProperties: true}
       responses:
         "200":
           description: The inputs of these runs, the oldest first.
@@ -1070,7 +1073,7 @@ paths:
                 type: object
                 required: [inputs, events]
                 properties:
-                  inputs: {type: array, items: {type: object}}
+                  inputs: {type: array, items: {type: object, additionalProperties: true}}
                   events: {type: array, description: The JSON text of each event., items: {type: string}}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/calls:
@@ -1105,11 +1108,11 @@ paths:
                     required: [key]
                     properties:
                       key: {$ref: "#/components/schemas/Id"}
-                      input: {type: object, nullable: true}
+                      input: {type: object, additionalProperties: true, nullable: true}
                       agent: {$ref: "#/components/schemas/Id"}
                       limit: {$ref: "#/components/schemas/Limit"}
-                      timeoutMs: {type: integer, minimum: 1, maximum: 34560000000, description: "Counts from the call, or for a deferred child from its caller's end. It includes the runs that answer the child. Needs level 10."}
-                      metadata: {type: object, description: "The metadata of the child. It cannot be used with defer. Needs level 11."}
+                      timeoutMs: {type: integer, format: int64, minimum: 1, maximum: 34560000000, description: "Counts from the call, or for a deferred child from its caller's end. It includes the runs that answer the child. Needs level 10."}
+                      metadata: {type: object, additionalProperties: true, description: "The metadata of the child. It cannot be used with defer. Needs level 11."}
                       defer:
                         type: object
                         description: >-
@@ -1301,9 +1304,9 @@ paths:
                       properties:
                         threadId: {$ref: "#/components/schemas/Id"}
                         runs: {$ref: "#/components/schemas/Number"}
-                        lastActivity: {type: integer, description: Milliseconds since 1970-01-01 UTC.}
+                        lastActivity: {type: integer, format: int64, description: Milliseconds since 1970-01-01 UTC.}
                         activeRuns: {type: array, items: {$ref: "#/components/schemas/Id"}}
-                        metadata: {type: object}
+                        metadata: {type: object, additionalProperties: true}
                         summary: {$ref: "#/components/schemas/Summary"}
                   nextCursor: {type: string}
         default: {$ref: "#/components/responses/Problem"}
@@ -1342,11 +1345,12 @@ paths:
                   threadId: {$ref: "#/components/schemas/Id"}
                   cursor: {$ref: "#/components/schemas/ThreadCursor"}
                   messages: {$ref: "#/components/schemas/Messages"}
-                  messagesOmitted: {type: integer, description: How many older messages were left out.}
-                  messagesKept: {type: integer, description: With known. So many messages of the earlier answer come before these.}
+                  messagesOmitted: {type: integer, format: int64, description: How many older messages were left out.}
+                  messagesKept: {type: integer, format: int64, description: With known. So many messages of the earlier answer come before these.}
                   known: {type: string, description: With known. The value for the next request.}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
                   activeRun:
+                    type: object
                     nullable: true
                     allOf: [{$ref: "#/components/schemas/Run"}]
                   queued:
@@ -1355,10 +1359,10 @@ paths:
                     items:
                       allOf:
                         - $ref: "#/components/schemas/Run"
-                        - {type: object, required: [messages], properties: {messages: {type: array, items: {}}}}
+                        - {type: object, required: [messages], properties: {messages: {$ref: "#/components/schemas/Messages"}}}
                   runs: {type: array, description: Newest first., items: {$ref: "#/components/schemas/Run"}}
                   interrupts: {type: array, items: {$ref: "#/components/schemas/Interrupt"}}
-                  metadata: {type: object}
+                  metadata: {type: object, additionalProperties: true}
                   nextCursor: {type: string, description: The cursor for older runs.}
         default: {$ref: "#/components/responses/Problem"}
     patch:
@@ -1370,7 +1374,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: {type: object, required: [metadata], properties: {metadata: {type: object}}}
+            schema: {type: object, required: [metadata], properties: {metadata: {type: object, additionalProperties: true}}}
       responses:
         "200":
           description: The metadata after the patch.
@@ -1381,7 +1385,7 @@ paths:
               schema:
                 type: object
                 required: [threadId, metadata]
-                properties: {threadId: {$ref: "#/components/schemas/Id"}, metadata: {type: object}}
+                properties: {threadId: {$ref: "#/components/schemas/Id"}, metadata: {type: object, additionalProperties: true}}
         default: {$ref: "#/components/responses/Problem"}
     delete:
       operationId: deleteThread
@@ -1455,8 +1459,8 @@ paths:
                     items: {type: object, properties: {role: {type: string}}, additionalProperties: true}
                   system: {type: string, description: "Only for anthropic and gemini, and only if there is system text."}
                   text: {type: string}
-                  kept: {type: integer}
-                  omitted: {type: integer}
+                  kept: {type: integer, format: int64}
+                  omitted: {type: integer, format: int64}
                   offset: {$ref: "#/components/schemas/Number"}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
         default: {$ref: "#/components/responses/Problem"}
@@ -1492,12 +1496,12 @@ paths:
                 properties:
                   threadId: {$ref: "#/components/schemas/Id"}
                   format: {type: string, enum: [openai, responses, anthropic, gemini]}
-                  kept: {type: integer}
-                  omitted: {type: integer}
+                  kept: {type: integer, format: int64}
+                  omitted: {type: integer, format: int64}
                   pictures: {type: array, description: "The ids of the activities whose pictures are in a message of the user.", items: {type: string}}
                   system: {type: string, description: "Only for anthropic and gemini, and only if there is system text."}
                   messages: {type: array, description: "For responses the input, and for gemini the contents.", items: {type: object, additionalProperties: true}}
-                  messagesKept: {type: integer, description: "So many messages of the earlier prompt come before these."}
+                  messagesKept: {type: integer, format: int64, description: "So many messages of the earlier prompt come before these."}
                   known: {type: string}
         default: {$ref: "#/components/responses/Problem"}
   /v1/threads/{threadId}/markdown:
@@ -1624,10 +1628,11 @@ paths:
           application/json:
             schema:
               type: object
+              additionalProperties: true
               properties:
                 threadId: {type: string}
                 runId: {type: string}
-                messages: {type: array, items: {type: object, properties: {id: {type: string}}}}
+                messages: {type: array, items: {type: object, additionalProperties: true, properties: {id: {type: string}}}}
       responses:
         "200":
           description: Events.
@@ -1668,7 +1673,7 @@ paths:
                           properties:
                             threadId: {$ref: "#/components/schemas/Id"}
                             agent: {$ref: "#/components/schemas/Id"}
-                            askedAt: {type: integer}
+                            askedAt: {type: integer, format: int64}
                             toolCall: {type: object, required: [name, arguments], properties: {name: {type: string}, arguments: {type: string}}}
                   nextCursor: {type: string}
         default: {$ref: "#/components/responses/Problem"}
@@ -1707,6 +1712,8 @@ paths:
         the missed times create one run, for the latest of them.
         Needs level 11, and a key with write on a prefix of the id. Revoking the key of the last PUT removes the schedule.
         The schedules of one tenant can have 128 MiB. Each counts 1 KiB, plus its input and its metadata. Unknown members get 400.
+      parameters:
+        - $ref: "#/components/parameters/IfAbsent"
       requestBody:
         required: true
         content:
@@ -1776,10 +1783,10 @@ paths:
                         threadId: {$ref: "#/components/schemas/Id"}
                         messageId: {type: string, description: The id in the run's transcript.}
                         role: {type: string}
-                        offset: {type: integer, description: The offset of the event that began the message.}
+                        offset: {type: integer, format: int64, description: The offset of the event that began the message.}
                         snippet: {type: string, description: Plain text around the first word of the query.}
-                  scannedRuns: {type: integer, description: The runs that this request has searched.}
-                  archivedRuns: {type: integer, description: "The runs that this request has skipped, because the archive does not give them. Usually 0."}
+                  scannedRuns: {type: integer, format: int64, description: The runs that this request has searched.}
+                  archivedRuns: {type: integer, format: int64, description: "The runs that this request has skipped, because the archive does not give them. Usually 0."}
                   cursor: {type: string}
         default: {$ref: "#/components/responses/Problem"}
   /v1/stats:
@@ -1825,8 +1832,8 @@ paths:
                         calls: {$ref: "#/components/schemas/Number"}
                         failed: {$ref: "#/components/schemas/Number"}
                         interrupted: {$ref: "#/components/schemas/Number"}
-                        p50Ms: {type: integer, description: The median time from a call's start to its result. After an approval it is the time of the tool's step. Absent if no duration is known.}
-                        p99Ms: {type: integer}
+                        p50Ms: {type: integer, format: int64, description: The median time from a call's start to its result. After an approval it is the time of the tool's step. Absent if no duration is known.}
+                        p99Ms: {type: integer, format: int64}
                   usage:
                     type: array
                     description: Most tokens first.
@@ -1838,9 +1845,9 @@ paths:
                         model: {type: string}
                         inputTokens: {$ref: "#/components/schemas/Number"}
                         outputTokens: {$ref: "#/components/schemas/Number"}
-                        cachedInputTokens: {type: integer, description: A part of inputTokens. Absent if 0.}
-                  archivedRuns: {type: integer, description: "The runs that were skipped, because the archive does not give them. Usually 0."}
-                  since: {type: integer, description: The answer includes the runs that started at this time or later.}
+                        cachedInputTokens: {type: integer, format: int64, description: A part of inputTokens. Absent if 0.}
+                  archivedRuns: {type: integer, format: int64, description: "The runs that were skipped, because the archive does not give them. Usually 0."}
+                  since: {type: integer, format: int64, description: The answer includes the runs that started at this time or later.}
                   complete: {type: boolean, description: "False if one second was not enough. Then since is later than requested."}
         default: {$ref: "#/components/responses/Problem"}
   /v1/changes:
@@ -1892,7 +1899,7 @@ paths:
                         epoch: {$ref: "#/components/schemas/Number"}
                         holder: {$ref: "#/components/schemas/Id"}
                         tail: {$ref: "#/components/schemas/Number"}
-                        time: {type: integer, description: Milliseconds since 1970-01-01 UTC.}
+                        time: {type: integer, format: int64, description: Milliseconds since 1970-01-01 UTC.}
                   first: {allOf: [{$ref: "#/components/schemas/Number"}], description: The oldest offset that is kept.}
                   next: {allOf: [{$ref: "#/components/schemas/Number"}], description: The from of the next request. It also advances over hidden changes.}
                   tail: {$ref: "#/components/schemas/Number"}
@@ -1921,8 +1928,8 @@ paths:
                   name: {type: string}
                   sub: {type: string}
                   grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
-                  expiresAt: {type: integer, description: "ms since 1970. Absent: the credential does not expire."}
-                  level: {type: integer, description: "The level of the cluster. Nodes before level 8 do not send it."}
+                  expiresAt: {type: integer, format: int64, description: "ms since 1970. Absent: the credential does not expire."}
+                  level: {type: integer, format: int32, description: "The level of the cluster. Nodes before level 8 do not send it."}
         default: {$ref: "#/components/responses/Problem"}
   /v1/tickets:
     post:
@@ -1951,7 +1958,7 @@ paths:
                 required: [ticket, expiresAt]
                 properties:
                   ticket: {type: string}
-                  expiresAt: {type: integer}
+                  expiresAt: {type: integer, format: int64}
         default: {$ref: "#/components/responses/Problem"}
   /v1/keys:
     get:
@@ -1977,8 +1984,8 @@ paths:
                         name: {type: string}
                         grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
                         creator: {type: string, description: "The key that created it. Absent: a root key."}
-                        createdAt: {type: integer}
-                        expiresAt: {type: integer}
+                        createdAt: {type: integer, format: int64}
+                        expiresAt: {type: integer, format: int64}
         default: {$ref: "#/components/responses/Problem"}
     post:
       operationId: createKey
@@ -1994,7 +2001,7 @@ paths:
               properties:
                 name: {type: string, maxLength: 256}
                 grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
-                expiresInMs: {type: integer, minimum: 1}
+                expiresInMs: {type: integer, format: int64, minimum: 1}
       responses:
         "201":
           description: The key. It is shown only this once.
@@ -2025,7 +2032,7 @@ paths:
             schema:
               type: object
               properties:
-                graceMs: {type: integer, minimum: 0, default: 86400000, description: "How long the old key stays valid."}
+                graceMs: {type: integer, format: int64, minimum: 0, default: 86400000, description: "How long the old key stays valid."}
       responses:
         "200":
           description: The new key with the same id.
@@ -2151,7 +2158,7 @@ paths:
               additionalProperties: false
               properties:
                 enabled: {type: boolean, nullable: true, description: "false pauses writing and deleting, not reading."}
-                keepLocalMs: {type: integer, nullable: true, minimum: -1, maximum: 3153600000000, description: "How long a node keeps its copy of an archived run. -1: for ever."}
+                keepLocalMs: {type: integer, format: int64, nullable: true, minimum: -1, maximum: 3153600000000, description: "How long a node keeps its copy of an archived run. -1: for ever."}
                 takeOver: {type: boolean, description: "Continue after archive_conflict. It needs enabled: true."}
       responses:
         "200":
@@ -2169,7 +2176,7 @@ paths:
         - name: index
           in: query
           description: Only the deletions up to this log entry. The default includes all that were acknowledged.
-          schema: {type: integer, minimum: 0}
+          schema: {type: integer, format: int64, minimum: 0}
       responses:
         "200":
           description: Where the deleted content can still be.
@@ -2188,7 +2195,7 @@ paths:
         - name: index
           in: query
           description: Only the deletions up to this log entry. The default includes all that were acknowledged.
-          schema: {type: integer, minimum: 0}
+          schema: {type: integer, format: int64, minimum: 0}
       responses:
         "200":
           description: Where the deleted content can still be.
@@ -2227,7 +2234,7 @@ paths:
         required: false
         content:
           application/json:
-            schema: {type: object}
+            schema: {type: object, additionalProperties: true}
       responses:
         "204": {description: Another node is the leader.}
         default: {$ref: "#/components/responses/Problem"}
@@ -2257,7 +2264,7 @@ paths:
           description: OpenAPI in JSON.
           content:
             application/json:
-              schema: {type: object, required: [openapi, paths]}
+              schema: {type: object, additionalProperties: true, required: [openapi, paths]}
   /js/client.tgz:
     get:
       operationId: getScriptPackage
@@ -2401,6 +2408,7 @@ paths:
         A part of the Durable Streams protocol. The status is 200 if a stream with the same
         configuration exists.
       parameters:
+        - $ref: "#/components/parameters/IfAbsent"
         - {name: Stream-TTL, in: header, description: How many seconds the stream is kept after the last read or write., schema: {type: string}}
         - {name: Stream-Expires-At, in: header, description: "The time at which the stream expires, even if it is in use. Cannot be used together with Stream-TTL.", schema: {type: string}}
         - {name: Stream-Closed, in: header, description: "With true, the new stream is closed.", schema: {type: string}}
@@ -2426,6 +2434,8 @@ paths:
       summary: Append to a stream, close it, or do both in one step.
       parameters:
         - {name: Stream-Closed, in: header, schema: {type: string}}
+        - $ref: "#/components/parameters/IfMatch"
+        - $ref: "#/components/parameters/ExpectedOffset"
         - {name: Stream-Seq, in: header, description: Must be greater than the last Stream-Seq of the stream. The values are compared byte by byte., schema: {type: string, maxLength: 256}}
         - {name: Producer-Id, in: header, description: A request has all three producer headers or none., schema: {$ref: "#/components/schemas/Id"}}
         - {name: Producer-Epoch, in: header, schema: {$ref: "#/components/schemas/Number"}}
@@ -2486,6 +2496,8 @@ paths:
     delete: {<<: *deleteStream, operationId: deleteStreamAtAlias}
     options: {<<: *optionsStream, operationId: optionsStreamAtAlias}
 components:
+  securitySchemes:
+    bearer: {type: http, scheme: bearer, description: A key or a ticket. Only a secure cluster needs one.}
   parameters:
     ThreadId: {name: threadId, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
     Head: {name: head, in: query, description: Only the chain of parentRunIds that ends at this run., schema: {$ref: "#/components/schemas/Id"}}
@@ -2521,6 +2533,9 @@ components:
     Consistency: {name: consistency, in: query, schema: {type: string, enum: [local, linearizable], default: local}}
     ThreadPrefix: {name: threadPrefix, in: query, description: "The beginning of the id of the run's thread. Needs level 12: older nodes ignore it.", schema: {type: string, maxLength: 256}}
     IfNoneMatch: {name: If-None-Match, in: header, schema: {type: string}}
+    IfAbsent: {name: If-None-Match, in: header, description: "With *, the answer is 412 if the run, stream or schedule exists. It is ignored below level 13.", schema: {type: string}}
+    IfMatch: {name: If-Match, in: header, description: "The ETag of a read that has reached the tail. If the stream has changed since, nothing is written.", schema: {type: string}}
+    ExpectedOffset: {name: Expected-Offset, in: header, description: "The tail that the writer expects. With another tail, nothing is written.", schema: {$ref: "#/components/schemas/Number"}}
     RunEpoch: {name: Run-Epoch, in: header, description: The epoch of the writer's lease. Required once the run has been leased., schema: {$ref: "#/components/schemas/Number"}}
     StreamRunEpoch: {name: Run-Epoch, in: header, description: "Only for runs: the epoch of the writer's lease. If the run has another epoch, the request is rejected before any other check.", schema: {$ref: "#/components/schemas/Number"}}
     RunHolder: {name: Run-Holder, in: header, description: "Only for runs: the host that acquires the lease (PUT), or that has the lease, writes and renews it (POST).", schema: {$ref: "#/components/schemas/Id"}}
@@ -2542,7 +2557,7 @@ components:
           schema:
             allOf:
               - $ref: "#/components/schemas/Run"
-              - {type: object, required: [created], properties: {created: {type: boolean}, skippedMs: {type: integer, description: "Only at a temporary node: the sum of its skips when the lease began."}}}
+              - {type: object, required: [created], properties: {created: {type: boolean}, skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}}}
     Schedule:
       description: The schedule.
       content:
@@ -2584,7 +2599,7 @@ components:
         thread: {type: string}
         run: {type: string}
         stream: {type: string}
-        epoch: {type: integer, minimum: 1}
+        epoch: {type: integer, format: int64, minimum: 1}
         runs:
           type: object
           description: >-
@@ -2596,14 +2611,14 @@ components:
             onBusy: {type: string, enum: [allow, reject, enqueue, interrupt], description: A request can always choose reject.}
             limit: {type: object, required: [key, max], properties: {key: {$ref: "#/components/schemas/Id"}, max: {type: integer, minimum: 1, maximum: 1000000}}}
             priority: {$ref: "#/components/schemas/Priority"}
-            metadata: {type: object, description: At most 4 KiB. A request can add other members.}
+            metadata: {type: object, additionalProperties: true, description: At most 4 KiB. A request can add other members.}
     NewKey:
       type: object
       required: [id, key]
       properties:
         id: {type: string}
         key: {type: string}
-        expiresAt: {type: integer}
+        expiresAt: {type: integer, format: int64}
     Appended:
       type: object
       required: [firstOffset, tail, duplicate]
@@ -2622,7 +2637,7 @@ components:
       properties:
         id: {description: A string or a number that names the line in its answer.}
         runId: {$ref: "#/components/schemas/Id"}
-        events: {type: array, minItems: 1, maxItems: 1000, items: {$ref: "#/components/schemas/Event"}}
+        events: {$ref: "#/components/schemas/Events"}
         runEpoch: {$ref: "#/components/schemas/Number"}
         expectedOffset: {$ref: "#/components/schemas/Number"}
         producerId: {$ref: "#/components/schemas/Id"}
@@ -2635,7 +2650,7 @@ components:
       type: object
       properties:
         id: {description: The id of the line.}
-        line: {type: integer, description: "The number of the line, counted from 1, if it has no id."}
+        line: {type: integer, format: int64, description: "The number of the line, counted from 1, if it has no id."}
         firstOffset: {$ref: "#/components/schemas/Number"}
         tail: {$ref: "#/components/schemas/Number"}
         duplicate: {type: boolean}
@@ -2650,8 +2665,8 @@ components:
       properties:
         clusterId: {type: string}
         leader: {type: string, description: The leader's node id. It is empty while there is no leader.}
-        level: {type: integer, description: The level of commands that all members support.}
-        comparedIndex: {type: integer, description: The log entry at which this node last compared all states.}
+        level: {type: integer, format: int32, description: The level of commands that all members support.}
+        comparedIndex: {type: integer, format: int64, description: The log entry at which this node last compared all states.}
         nodes:
           type: array
           items:
@@ -2665,8 +2680,8 @@ components:
               voter: {type: boolean}
               holdsLevel: {type: boolean, description: It runs with --hold-level and keeps the cluster at its level.}
               promoting: {type: boolean, description: It gets a vote once it has caught up.}
-              appliedIndex: {type: integer}
-              lag: {type: integer, description: The number of committed entries that the node has not applied yet.}
+              appliedIndex: {type: integer, format: int64}
+              lag: {type: integer, format: int64, description: The number of committed entries that the node has not applied yet.}
               stateHash: {type: string, description: The hash of the node's state at comparedIndex. It is the same on all healthy nodes.}
               version: {type: string, description: "The version of the node's build, for people."}
     Granted:
@@ -2675,10 +2690,10 @@ components:
       properties:
         epoch: {$ref: "#/components/schemas/Number"}
         tail: {$ref: "#/components/schemas/Number"}
-        expiresInMs: {type: integer}
+        expiresInMs: {type: integer, format: int64}
         cancelRequested: {type: boolean}
         open: {$ref: "#/components/schemas/Open"}
-        skippedMs: {type: integer, description: "Only at a temporary node: the sum of its skips when the lease began."}
+        skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}
     Term: {type: object, properties: {leaseMs: {$ref: "#/components/schemas/Number"}}}
     LeaseAnswers:
       type: object
@@ -2693,7 +2708,7 @@ components:
               runId: {$ref: "#/components/schemas/Id"}
               ok: {type: boolean}
               code: {type: string}
-              expiresInMs: {type: integer}
+              expiresInMs: {type: integer, format: int64}
               cancelRequested: {type: boolean}
     Open:
       type: object
@@ -2702,16 +2717,68 @@ components:
         messages: {type: array, items: {type: string}}
         toolCalls: {type: array, items: {type: string}}
     ThreadCursor: {type: string, description: "A position in a thread: the ordinal of a run, and the number of the run's events before the position.", pattern: '^c?[0-9]+\.[0-9]+$'}
-    Messages: {type: array, items: {type: object, required: [id, role]}}
+    Messages: {type: array, items: {$ref: "#/components/schemas/Message"}}
+    Message:
+      type: object
+      description: An AG-UI message.
+      required: [id, role]
+      additionalProperties: true
+      properties:
+        id: {type: string}
+        role: {type: string, description: "user, assistant, tool, system, developer, reasoning or activity. Unknown roles are kept."}
+        content: {$ref: "#/components/schemas/Content"}
+        name: {type: string}
+        toolCalls: {type: array, description: The calls of an assistant., items: {$ref: "#/components/schemas/MessageCall"}}
+        toolCallId: {type: string, description: The call that a tool message answers.}
+        error: {type: string, description: Why the tool has failed.}
+        activityType: {type: string}
+        subagentRunId: {type: string}
+        encryptedValue: {type: string, description: The signature of a provider.}
+        metadata: {type: object, additionalProperties: true}
+    Content:
+      description: A text, a list of parts, or the object of an activity. A message that only calls tools has none.
+      oneOf:
+        - $ref: "#/components/schemas/Text"
+        - $ref: "#/components/schemas/Parts"
+        - $ref: "#/components/schemas/Activity"
+    Text: {type: string}
+    Parts: {type: array, items: {$ref: "#/components/schemas/Part"}}
+    Activity: {type: object, additionalProperties: true}
+    Part:
+      type: object
+      description: A part with the type text has the member text. One with image, audio, video or document has source. Unknown types are kept.
+      required: [type]
+      additionalProperties: true
+      properties: {type: {type: string}}
+    MessageCall:
+      type: object
+      required: [id, type, function]
+      additionalProperties: true
+      properties:
+        id: {type: string}
+        type: {type: string, description: Always function.}
+        function:
+          type: object
+          required: [name, arguments]
+          properties:
+            name: {type: string}
+            arguments: {type: string, description: JSON text. It is incomplete while the call is streaming.}
     MissingRunId: {type: string, description: "The run at which the chain of parentRunIds stopped, because it does not belong to the thread or was deleted."}
     Id: {type: string, minLength: 1, maxLength: 256}
-    Number: {type: integer, minimum: 0, maximum: 9007199254740991}
+    Number: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991}
     Status: {type: string, enum: [running, completed, waiting, cancelled, failed, lost]}
     Event:
       type: object
-      description: An AG-UI event. Unknown types and members are kept.
+      description: >-
+        An AG-UI event. Its other members depend on its type: TEXT_MESSAGE_CONTENT has messageId and delta, for example.
+        /docs/reference/events.md lists them. Unknown types and members are kept.
       required: [type]
+      additionalProperties: true
       properties: {type: {type: string, minLength: 1}}
+    Events: {type: array, minItems: 1, maxItems: 1000, items: {$ref: "#/components/schemas/Event"}}
+    Batch:
+      description: The events of one append.
+      oneOf: [{$ref: "#/components/schemas/Event"}, {$ref: "#/components/schemas/Events"}]
     Step:
       type: object
       required: [name, label, status, startedAt, offset, attempts]
@@ -2726,8 +2793,8 @@ components:
           enum: [running, waiting, finished, failed, interrupted, cancelled, cutOff]
         startedAt: {$ref: "#/components/schemas/Number"}
         endedAt: {$ref: "#/components/schemas/Number"}
-        until: {type: integer, description: "The end of its wait, or the time of its next attempt."}
-        offset: {type: integer, description: The offset of its first record.}
+        until: {type: integer, format: int64, description: "The end of its wait, or the time of its next attempt."}
+        offset: {type: integer, format: int64, description: The offset of its first record.}
         attempts:
           type: array
           description: The newest 50 attempts. One that runs or was cut off has no endedAt.
@@ -2742,10 +2809,10 @@ components:
               error: {type: string}
         attemptsOmitted: {$ref: "#/components/schemas/Number"}
         result: {type: string, description: "The first 2,000 bytes of the value's JSON, or of a tool's text."}
-        resultBytes: {type: integer, description: The size of the whole result.}
+        resultBytes: {type: integer, format: int64, description: The size of the whole result.}
         error: {type: string}
         stack: {type: string}
-        usage: {type: array, description: "The tokens of all attempts by model, without the steps inside it.", items: {type: object}}
+        usage: {type: array, description: "The tokens of all attempts by model, without the steps inside it.", items: {type: object, additionalProperties: true}}
         told: {type: string, description: "A key of the tree's told, if the host stores instructions."}
         answer:
           type: object
@@ -2774,22 +2841,22 @@ components:
         runId: {type: string, description: The run in which the step first began.}
         name: {type: string, description: The name of the step in that run.}
         answered: {type: boolean, description: The branch before this run has a result for the call.}
-        result: {type: object, description: The TOOL_CALL_RESULT of a tool that has an outcome and is not answered.}
+        result: {type: object, additionalProperties: true, description: The TOOL_CALL_RESULT of a tool that has an outcome and is not answered.}
         records:
           type: array
           items:
             type: object
             required: [event]
             properties:
-              event: {type: object, description: The content of a step record.}
-              events: {type: array, items: {type: object}, description: The events to which the record refers.}
+              event: {type: object, additionalProperties: true, description: The content of a step record.}
+              events: {type: array, items: {type: object, additionalProperties: true}, description: The events to which the record refers.}
     Envelope:
       type: object
       required: [offset, epoch, time, event]
       properties:
         offset: {$ref: "#/components/schemas/Number"}
         epoch: {$ref: "#/components/schemas/Number"}
-        time: {type: integer, description: Milliseconds since 1970-01-01 UTC.}
+        time: {type: integer, format: int64, description: Milliseconds since 1970-01-01 UTC.}
         event: {$ref: "#/components/schemas/Event"}
     NewRun:
       type: object
@@ -2803,17 +2870,18 @@ components:
         leaseMs: {type: integer, nullable: true, minimum: 1000, maximum: 600000, description: Needs a holder. Default 15000.}
         takeoverMs: {type: integer, nullable: true, minimum: 0, maximum: 86400000}
         retainMs: {$ref: "#/components/schemas/RetainMs"}
-        input: {type: object, nullable: true, description: "A RunAgentInput. It becomes a part of RUN_STARTED. If a ticket without write sends it, its system and developer messages get runlog.untrusted in their metadata."}
-        metadata: {type: object, nullable: true}
+        input: {type: object, additionalProperties: true, nullable: true, description: "A RunAgentInput. It becomes a part of RUN_STARTED. If a ticket without write sends it, its system and developer messages get runlog.untrusted in their metadata."}
+        metadata: {type: object, additionalProperties: true, nullable: true}
         started: {type: boolean, nullable: true, description: "With false, no RUN_STARTED is written. Default true."}
         onBusy: {type: string, nullable: true, enum: [allow, reject, enqueue, interrupt, null]}
         agent: {type: string, nullable: true, minLength: 1, maxLength: 256, description: Only claims for this name get the run.}
-        startAt: {type: integer, nullable: true, minimum: 0, description: "The run waits until this time, in ms since 1970. At most 400 days ahead. The run shows it in the log's time."}
-        limit: {nullable: true, allOf: [{$ref: "#/components/schemas/Limit"}]}
+        startAt: {type: integer, format: int64, nullable: true, minimum: 0, description: "The run waits until this time, in ms since 1970. At most 400 days ahead. The run shows it in the log's time."}
+        limit: {type: object, nullable: true, allOf: [{$ref: "#/components/schemas/Limit"}]}
         keepWaiting: {type: boolean, nullable: true, description: "The run never ends as lost, however long no host is alive. It overrides takeoverMs. Children, answers and retries inherit it."}
         priority: {type: string, nullable: true, enum: [high, normal, low, null], description: "The order among the ready runs of one tenant. It needs the same permission as limit. Children, answers and retries inherit it."}
         timeoutMs:
           type: integer
+          format: int64
           nullable: true
           minimum: 1
           maximum: 34560000000
@@ -2838,10 +2906,10 @@ components:
         threadId: {type: string}
         ended: {type: boolean}
         endedAt: {$ref: "#/components/schemas/Number"}
-        value: {nullable: true, description: What the child's agent has returned.}
+        value: {description: What the child's agent has returned.}
         error: {type: string, description: Why the call has no value.}
         code: {type: string, description: "step_timeout, question_expired, or the code of the child's RUN_ERROR."}
-        cause: {type: object, description: "The cause in the child's failure record, or else that failure without its stack."}
+        cause: {type: object, additionalProperties: true, description: "The cause in the child's failure record, or else that failure without its stack."}
     WaitReason: {type: string, enum: [thread, time, message, calls, caller, limit, pause, host]}
     Priority: {type: string, enum: [high, normal, low], description: A run without one counts as normal.}
     AgentSettings:
@@ -2851,7 +2919,7 @@ components:
       properties:
         agent: {type: string, description: The runs without a name have the empty one.}
         paused: {type: boolean}
-        concurrency: {type: integer}
+        concurrency: {type: integer, format: int64}
         keepWaiting: {type: boolean}
     AgentPatch:
       type: object
@@ -2878,16 +2946,16 @@ components:
           required: [holder, leaseMs, state]
           properties:
             holder: {type: string}
-            leaseMs: {type: integer}
+            leaseMs: {type: integer, format: int64}
             state: {type: string, enum: [held, lapsed, released]}
-            expiresInMs: {type: integer}
-        takeoverMs: {type: integer, nullable: true, description: "null: the run never ends by itself."}
+            expiresInMs: {type: integer, format: int64}
+        takeoverMs: {type: integer, format: int64, nullable: true, description: "null: the run never ends by itself."}
         keepWaiting: {type: boolean, description: It overrides takeoverMs. The setting of the agent does not show here.}
         priority: {$ref: "#/components/schemas/Priority"}
-        scheduledAt: {type: integer, description: "The time for which a schedule has created the run, or the run that it inherits from, in ms since 1970."}
-        startedAt: {type: integer}
-        updatedAt: {type: integer}
-        endedAt: {type: integer}
+        scheduledAt: {type: integer, format: int64, description: "The time for which a schedule has created the run, or the run that it inherits from, in ms since 1970."}
+        startedAt: {type: integer, format: int64}
+        updatedAt: {type: integer, format: int64}
+        endedAt: {type: integer, format: int64}
         terminalOffset: {$ref: "#/components/schemas/Number"}
         error:
           type: object
@@ -2904,10 +2972,10 @@ components:
           properties:
             messages: {type: array, items: {type: string}}
             toolCalls: {type: array, items: {type: string}}
-        metadata: {type: object}
+        metadata: {type: object, additionalProperties: true}
         retainMs: {$ref: "#/components/schemas/RetainMs"}
         agent: {$ref: "#/components/schemas/Id"}
-        startAt: {type: integer}
+        startAt: {type: integer, format: int64}
         limit: {$ref: "#/components/schemas/Limit"}
         wait:
           type: object
@@ -2915,10 +2983,10 @@ components:
           required: [for]
           properties:
             for: {$ref: "#/components/schemas/WaitReason"}
-            until: {type: integer, description: "With time: ms since 1970."}
+            until: {type: integer, format: int64, description: "With time: ms since 1970."}
         skipped: {type: boolean, description: "The run has ended before its turn: it was cancelled, its messages were taken, or it was deferred and not needed."}
-        timeoutMs: {type: integer, description: The timeout of the run or of its call.}
-        timeoutAt: {type: integer, description: "When it is over, in the log's time. Absent until the time has begun."}
+        timeoutMs: {type: integer, format: int64, description: The timeout of the run or of its call.}
+        timeoutAt: {type: integer, format: int64, description: "When it is over, in the log's time. Absent until the time has begun."}
         stoppedBy: {type: string, enum: [timeout, caller, expiry], description: "Why the cluster has stopped the run, or has closed the questions of a child: a timeout, a cancel above it, or an expired question."}
         forced: {type: boolean, description: The run is a retry with force.}
         deferOn: {type: array, items: {$ref: "#/components/schemas/Status"}, description: The ends of its caller after which a deferred child runs.}
@@ -2927,7 +2995,7 @@ components:
         retryOf: {type: string, description: The failed run that this one continues.}
         firstRunId: {type: string, description: "The run with which the chain of retries began. It gives a host the input, the history and the keys of steps."}
         createdBy: {$ref: "#/components/schemas/Creator"}
-        pendingInterrupts: {type: integer, description: "With the status waiting: how many of the run's questions are still pending."}
+        pendingInterrupts: {type: integer, format: int64, description: "With the status waiting: how many of the run's questions are still pending."}
         takenBy: {$ref: "#/components/schemas/Id"}
         callerRunId: {$ref: "#/components/schemas/Id"}
         earlierHolders:
@@ -2950,14 +3018,14 @@ components:
             Or @hourly, @daily, @weekly, @monthly, or @every with a duration from 1s to 400 days, such as 1h30m. @every counts
             from the PUT that has set it. A time that a change of the clocks skips comes that much later. A time that it
             repeats comes once, unless the expression is for every hour.
-        zone: {type: string, default: UTC, description: A name such as Europe/Berlin.}
-        input: {type: object, description: "The input of each run, at most 256 KiB."}
+        zone: {type: string, description: A name such as Europe/Berlin. The default is UTC.}
+        input: {type: object, additionalProperties: true, description: "The input of each run, at most 256 KiB."}
         paused: {type: boolean, description: "If a request leaves it out, a pause stays as it is."}
         agent: {$ref: "#/components/schemas/Id"}
         limit: {$ref: "#/components/schemas/Limit"}
         priority: {type: string, enum: [high, normal, low]}
-        timeoutMs: {type: integer, minimum: 1, maximum: 34560000000}
-        metadata: {type: object}
+        timeoutMs: {type: integer, format: int64, minimum: 1, maximum: 34560000000}
+        metadata: {type: object, additionalProperties: true}
         retainMs: {$ref: "#/components/schemas/RetainMs"}
     Schedule:
       allOf:
@@ -2966,11 +3034,11 @@ components:
           required: [scheduleId, zone, paused, next]
           properties:
             scheduleId: {type: string}
-            next: {type: array, items: {type: integer}, description: "The next three times in milliseconds since 1970-01-01 UTC, also during a pause."}
+            next: {type: array, items: {type: integer, format: int64}, description: "The next three times in milliseconds since 1970-01-01 UTC, also during a pause."}
             lastRunId: {$ref: "#/components/schemas/Id"}
             blocked: {type: boolean, description: "The last run, or a retry of it, is open. Until it ends, the next times get no run. Absent if false."}
-            skipped: {type: integer, description: "How many times in a row got no run, because the last run was open or the key had expired. Absent if 0."}
-            expiresAt: {type: integer, description: "When the schedule's key expires. Later times create no run, until a PUT with another key."}
+            skipped: {type: integer, format: int64, description: "How many times in a row got no run, because the last run was open or the key had expired. Absent if 0."}
+            expiresAt: {type: integer, format: int64, description: "When the schedule's key expires. Later times create no run, until a PUT with another key."}
     Summary:
       type: object
       description: Only in lists with summary=true.
@@ -2981,7 +3049,7 @@ components:
         failedToolCalls: {$ref: "#/components/schemas/Number"}
         inputTokens: {$ref: "#/components/schemas/Number"}
         outputTokens: {$ref: "#/components/schemas/Number"}
-        cachedInputTokens: {type: integer, description: A part of inputTokens. Absent if 0.}
+        cachedInputTokens: {type: integer, format: int64, description: A part of inputTokens. Absent if 0.}
     Creator:
       type: object
       description: A credential. Only a secure cluster shows it.
@@ -2998,6 +3066,7 @@ components:
         status: {type: string, enum: [pending, resolved, cancelled, expired]}
         interrupt:
           type: object
+          additionalProperties: true
           description: >-
             As in RUN_FINISHED's outcome. After its expiresAt (ISO 8601, in UTC if it has no zone), it can only be cancelled. If
             its metadata has "runlog.needs": "write", an answer needs write on the thread, except a cancel without a payload.
@@ -3006,6 +3075,7 @@ components:
         answeredBy: {$ref: "#/components/schemas/Creator"}
     RetainMs:
       type: integer
+      format: int64
       nullable: true
       minimum: -1
       maximum: 3153600000000
@@ -3016,10 +3086,11 @@ components:
       type: object
       required: [maxAgeMs, maxRuns]
       properties:
-        maxAgeMs: {type: integer, nullable: true, minimum: 60000, maximum: 3153600000000, description: "How long a run is kept after its end. null: no limit."}
-        maxRuns: {type: integer, nullable: true, minimum: 1, description: "How many ended runs are kept. The runs that ended last are kept. null: no limit."}
+        maxAgeMs: {type: integer, format: int64, nullable: true, minimum: 60000, maximum: 3153600000000, description: "How long a run is kept after its end. null: no limit."}
+        maxRuns: {type: integer, format: int64, nullable: true, minimum: 1, description: "How many ended runs are kept. The runs that ended last are kept. null: no limit."}
         forgetAfterMs:
           type: integer
+          format: int64
           nullable: true
           minimum: 86400001
           maximum: 3153600000000
@@ -3035,7 +3106,7 @@ components:
       type: object
       required: [index, nodes, archive, forks]
       properties:
-        index: {type: integer, description: The answer is about the deletions up to this log entry.}
+        index: {type: integer, format: int64, description: The answer is about the deletions up to this log entry.}
         nodes:
           type: array
           items:
@@ -3069,18 +3140,18 @@ components:
         damagedPacks, inheritedPacks, oldestErasureAt]
       properties:
         enabled: {type: boolean}
-        keepLocalMs: {type: integer, description: "How long a node keeps its copy of an archived run. -1: for ever."}
+        keepLocalMs: {type: integer, format: int64, description: "How long a node keeps its copy of an archived run. -1: for ever."}
         url: {type: string, description: The place of the archive. Empty without --archive.}
-        backedUpIndex: {type: integer, description: The last log entry that a restore reaches.}
-        backupLagMs: {type: integer, description: The age of the oldest write that the archive does not have.}
-        baseAt: {type: integer, nullable: true, description: When the newest complete copy of the state was written.}
-        archivedRuns: {type: integer}
-        waitingRuns: {type: integer, description: Ended runs that are not in the archive yet.}
-        packs: {type: integer, description: The objects that contain the archived runs.}
-        bytes: {type: integer, description: The size of the packs.}
-        damagedPacks: {type: integer, description: Packs that were found missing or changed.}
-        inheritedPacks: {type: integer, description: Packs that a restored cluster still reads in the folder of an earlier cluster.}
-        oldestErasureAt: {type: integer, nullable: true, description: The time of the oldest deletion whose content the archive may still have.}
+        backedUpIndex: {type: integer, format: int64, description: The last log entry that a restore reaches.}
+        backupLagMs: {type: integer, format: int64, description: The age of the oldest write that the archive does not have.}
+        baseAt: {type: integer, format: int64, nullable: true, description: When the newest complete copy of the state was written.}
+        archivedRuns: {type: integer, format: int64}
+        waitingRuns: {type: integer, format: int64, description: Ended runs that are not in the archive yet.}
+        packs: {type: integer, format: int64, description: The objects that contain the archived runs.}
+        bytes: {type: integer, format: int64, description: The size of the packs.}
+        damagedPacks: {type: integer, format: int64, description: Packs that were found missing or changed.}
+        inheritedPacks: {type: integer, format: int64, description: Packs that a restored cluster still reads in the folder of an earlier cluster.}
+        oldestErasureAt: {type: integer, format: int64, nullable: true, description: The time of the oldest deletion whose content the archive may still have.}
         problem: {type: string, enum: [archive_unavailable, archive_damaged, archive_mismatch, archive_conflict], description: Absent while the archive works.}
         problemDetail: {type: string, description: The cause of the problem.}
         warnings: {type: array, items: {type: string}, description: Settings of the bucket that can destroy history or keep erased content.}
@@ -3094,19 +3165,20 @@ components:
         status: {type: string, enum: [streaming, called, completed, interrupted, pending]}
         parentMessageId: {type: string}
         subagentRunId: {type: string}
-        startedOffset: {type: integer}
-        startedAt: {type: integer}
-        endedOffset: {type: integer}
-        endedAt: {type: integer}
-        resultOffset: {type: integer}
-        resultAt: {type: integer}
+        startedOffset: {type: integer, format: int64}
+        startedAt: {type: integer, format: int64}
+        endedOffset: {type: integer, format: int64}
+        endedAt: {type: integer, format: int64}
+        resultOffset: {type: integer, format: int64}
+        resultAt: {type: integer, format: int64}
         failed: {type: boolean, description: "Present and true if the result reports an error."}
-        recordedMs: {type: integer, description: "Only in imported runs: from the start to the result, according to the `timestamp` of these two events. Absent if one of them has none."}
+        recordedMs: {type: integer, format: int64, description: "Only in imported runs: from the start to the result, according to the `timestamp` of these two events. Absent if one of them has none."}
         resultMessageId: {type: string}
         result: {description: A string or an array of content parts.}
     Problem:
       type: object
       required: [type, title, status, detail, code]
+      additionalProperties: true
       description: >-
         A problem as in RFC 9457. Some codes have more members: run_deleted has purged if retention removed it.
         thread_purged has after, next. epoch_required has currentEpoch. fenced has epoch, currentEpoch. run_ended has
@@ -3121,10 +3193,11 @@ components:
         generation. bad_ack has stream, reason. too_many_subscriptions has what, limit. changes_gone has from, first,
         tail. unauthenticated has reason: missing, invalid or expired. forbidden has needs: the missing grant, or key if
         a ticket is not enough. It has member if only that member of the request is refused. origin_refused has header. bad_request has in, name. archive_mismatch has node.
+        precondition_failed has excluded if If-None-Match is the cause.
       properties:
         type: {type: string, pattern: "^urn:runlog:problem:"}
         title: {type: string}
-        status: {type: integer}
+        status: {type: integer, format: int32}
         detail: {type: string}
         code:
           type: string

@@ -116,7 +116,7 @@ func (c *conformance) check(status int, method, path, body string, headers ...st
 	}
 	in := &openapi3filter.RequestValidationInput{
 		Request: req, PathParams: params, Route: route,
-		Options: &openapi3filter.Options{IncludeResponseStatus: true, MultiError: true},
+		Options: &openapi3filter.Options{IncludeResponseStatus: true, MultiError: true, AuthenticationFunc: openapi3filter.NoopAuthenticationFunc},
 	}
 	if status < 400 {
 		if err := openapi3filter.ValidateRequest(context.Background(), in); err != nil {
@@ -138,6 +138,8 @@ func TestOpenAPIConformance(t *testing.T) {
 		openapi3filter.RegisterBodyDecoder(ct, openapi3filter.PlainBodyDecoder)
 	}
 	doc := loadOpenAPI(t)
+	// In OpenAPI 3.0.3, a schema without a type allows null. This validator wants a mark that linters reject.
+	doc.Components.Schemas["Call"].Value.Properties["value"].Value.Nullable = true
 	router, err := gorillamux.NewRouter(doc)
 	if err != nil {
 		t.Fatal(err)
