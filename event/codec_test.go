@@ -91,6 +91,7 @@ func genLeaseCommand(t *rapid.T, run RunID) Command {
 		&PutSchedule{ID: "s", Plan: SchedulePlan{Cron: "@daily", Input: []byte(`{}`), Limit: Limit{"k", 2}}, Paused: ptr(false)}, DeleteSchedule{"s"},
 		&FireSchedule{ID: "s", Version: 3, Next: Time(n)}, &FireSchedule{ID: "s", Run: &CreateRun{Run: run, Thread: "t", Job: Job{KeepWaiting: true}}},
 		GiveBack{run, e, Instance{1}, "m"}, FailGivenBack{run, e, n, 9},
+		&Conditional{Condition{Unless: &Exclusion{}}, DeleteSchedule{"s"}},
 		&Conditional{Condition{Run: run, Tail: &n}, DeleteRun{run}},
 		SetRetention{Retention{ForgetAfterMs: ptr(int64(n))}}, ForgetRun{run}, ForgetPlaces{[16]byte{1, 15: 2}},
 		&PutSchedule{ID: "s", Plan: SchedulePlan{Cron: "@daily", RetainMs: ptr(int64(n))}},
@@ -160,6 +161,7 @@ func TestEntryGolden(t *testing.T) {
 		"give_back":       GiveBack{"r1", 3, InstanceOf("i"), "no step a#1"},
 		"fail_given_back": FailGivenBack{"r1", 3, 300, 4096},
 
+		"excluding":   &Conditional{Condition{Stream: "s", Unless: &Exclusion{[]StreamVersion{{"g", 3, true}}}}, DeleteStream{"s"}},
 		"conditional": &Conditional{Condition{Stream: "s", Tail: ptr(Offset(3)), Exists: true, Versions: []StreamVersion{{"g", 3, true}}}, DeleteStream{"s"}},
 
 		"cancel_with_questions": CancelWithQuestions{"r1", "user", 10000},

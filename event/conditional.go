@@ -2,6 +2,7 @@ package event
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/runlog/runlog/event/encoding"
 )
@@ -12,7 +13,7 @@ type Conditional struct {
 	Command Command // not a Conditional
 }
 
-// Condition is what a writer expects of a run or of a plain stream.
+// Condition is what a writer expects of a run or of a plain stream. Without both, it is about the schedule of its command.
 type Condition struct {
 	Run    RunID
 	Stream StreamName // only without Run
@@ -21,6 +22,27 @@ type Condition struct {
 	// Exists requires that the run or stream exists, and that it has one of Versions if there are any.
 	Exists   bool
 	Versions []StreamVersion
+	// Unless is nil below [LevelLifetimes].
+	Unless *Exclusion
+}
+
+// Exclusion has the states in which a run, a stream or a schedule must not be. Without Versions, it must not exist.
+type Exclusion struct{ Versions []StreamVersion }
+
+// NeedsSubject reports whether the condition is false for a run or stream that does not exist.
+func (c *Condition) NeedsSubject() bool { return c.Exists || c.Tail != nil && *c.Tail > 0 }
+
+// Check returns a refusal if the condition is false for something that exists with this version.
+func (c *Condition) Check(v StreamVersion) Refusal {
+	switch {
+	case c.Tail != nil && *c.Tail != v.Tail:
+		return &OffsetConflict{Expected: *c.Tail, Tail: v.Tail}
+	case len(c.Versions) > 0 && !slices.Contains(c.Versions, v):
+		return &PreconditionFailed{}
+	case c.Unless != nil && (len(c.Unless.Versions) == 0 || slices.Contains(c.Unless.Versions, v)):
+		return &PreconditionFailed{Excluded: true}
+	}
+	return nil
 }
 
 // StreamVersion is a state of a run or stream, as an ETag names it.
@@ -31,25 +53,52 @@ type StreamVersion struct {
 }
 
 // Kind returns the command's number.
-func (*Conditional) Kind() Kind { return KindConditional }
+func (c *Conditional) Kind() Kind {
+	if c.If.Unless != nil {
+		return KindExcluding
+	}
+	return KindConditional
+}
 
 func (c *Conditional) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(encoding.AppendBytes(dst, c.If.Run), c.If.Stream)
 	dst = encoding.AppendFlag(appendOptional(dst, (*uint64)(c.If.Tail)), c.If.Exists)
-	dst = binary.AppendUvarint(dst, uint64(len(c.If.Versions)))
-	for _, v := range c.If.Versions {
+	dst = encoding.AppendBytes(appendVersions(dst, c.If.Versions), AppendCommand(nil, c.Command))
+	if c.If.Unless != nil {
+		dst = appendVersions(dst, c.If.Unless.Versions)
+	}
+	return dst
+}
+
+func appendVersions(dst []byte, versions []StreamVersion) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(versions)))
+	for _, v := range versions {
 		dst = encoding.AppendFlag(binary.AppendUvarint(encoding.AppendBytes(dst, v.Generation), uint64(v.Tail)), v.Closed)
 	}
-	return encoding.AppendBytes(dst, AppendCommand(nil, c.Command))
+	return dst
+}
+
+func decodeVersions(w *wire) (versions []StreamVersion) {
+	for n := w.Uvarint(); n > 0 && w.Err() == nil; n-- {
+		versions = append(versions, StreamVersion{Generation(w.Text()), Offset(w.Uvarint()), w.Flag()})
+	}
+	return versions
+}
+
+func decodeExcluding(w *wire) Command {
+	c, ok := decodeConditional(w).(*Conditional)
+	if !ok {
+		return nil
+	}
+	c.If.Unless = &Exclusion{decodeVersions(w)}
+	return c
 }
 
 func decodeConditional(w *wire) Command {
 	c := &Conditional{If: Condition{Run: RunID(w.Text()), Stream: StreamName(w.Text()), Tail: (*Offset)(w.optional()), Exists: w.Flag()}}
-	for n := w.Uvarint(); n > 0 && w.Err() == nil; n-- {
-		c.If.Versions = append(c.If.Versions, StreamVersion{Generation(w.Text()), Offset(w.Uvarint()), w.Flag()})
-	}
+	c.If.Versions = decodeVersions(w)
 	inner := w.Bytes()
-	if len(inner) == 0 || Kind(inner[0]) == KindConditional {
+	if len(inner) == 0 || Kind(inner[0]) == KindConditional || Kind(inner[0]) == KindExcluding {
 		w.Fail()
 		return nil
 	}
@@ -78,6 +127,10 @@ func init() {
 		inner := AppendCommand(nil, c.Command)
 		return Cost(inner) - 2*len(inner)
 	}
+	excluding := &kinds[KindExcluding]
+	excluding.decode, excluding.finishes, excluding.cost = decodeExcluding, row.finishes, row.cost
+	// If a repetition is refused, the log reports an unknown outcome.
+	excluding.repeatable = func(c Command) bool { return Repeatable(c.(*Conditional).Command) }
 }
 
 // CodePreconditionFailed is the code of [PreconditionFailed].
@@ -86,14 +139,19 @@ const CodePreconditionFailed = "precondition_failed"
 // ErrPreconditionFailed is a [PreconditionFailed] for errors.Is.
 var ErrPreconditionFailed error = &PreconditionFailed{}
 
-// PreconditionFailed: If-Match does not hold.
-type PreconditionFailed struct{}
+// PreconditionFailed: If-Match or If-None-Match does not hold.
+type PreconditionFailed struct {
+	Excluded bool `json:"excluded,omitempty"` // it is If-None-Match
+}
 
 // Code returns [CodePreconditionFailed].
 func (*PreconditionFailed) Code() string { return CodePreconditionFailed }
 
-// Error says what If-Match can name.
-func (*PreconditionFailed) Error() string {
+// Error says which header does not hold.
+func (e *PreconditionFailed) Error() string {
+	if e.Excluded {
+		return "the run, stream or schedule exists and matches If-None-Match, so nothing was written"
+	}
 	return "If-Match does not name the current ETag, so nothing was written; only streams have an ETag for writes"
 }
 

@@ -114,6 +114,8 @@ const (
 	KindFailGivenBack Kind = 161
 
 	KindConditional Kind = 170
+	// Conditional has a second kind, which is used with an [Exclusion].
+	KindExcluding Kind = 200
 
 	// SetRetention has a second kind, which is used if the cluster must forget ids.
 	KindSetForgetting Kind = 175
@@ -244,6 +246,7 @@ var kinds = [...]kind{
 	KindFailGivenBack: {name: "FailGivenBack", level: LevelJobs, decode: decodeFailGivenBack, cost: divergenceCost},
 
 	KindConditional: {name: "Conditional", level: LevelChanges, grows: true}, // conditional.go adds its functions
+	KindExcluding:   {name: "Excluding", level: LevelLifetimes, grows: true},
 
 	KindSetForgetting:       {name: "SetForgetting", level: LevelChanges, decode: decodeSetForgetting, repeatable: always},
 	KindForgetRun:           {name: "ForgetRun", level: LevelChanges, decode: decodeForgetRun},

@@ -216,6 +216,8 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.ForgetRun{Run: "g"},
 		event.ForgetPlaces{Thread: stored.FingerprintOf("g")},
 		event.CreateRun{Run: "g", Thread: "g", Holder: "h", LeaseMs: 1000})
+	add(event.RaiseLevel{Level: event.LevelLifetimes},
+		&event.Conditional{If: event.Condition{Run: "new", Unless: &event.Exclusion{}}, Command: event.CreateRun{Run: "new", Thread: "new"}})
 	return steps
 }
 

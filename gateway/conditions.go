@@ -10,14 +10,14 @@ import (
 	"github.com/runlog/runlog/gateway/streams"
 )
 
-// conditioned returns a handler that does not ignore If-Match and Expected-Offset. Streams read these headers themselves.
+// conditioned returns a handler that does not ignore the conditions of a write. Streams read them in their own handlers.
 func conditioned(r *route, handler request.Handler) request.Handler {
 	if r.method == http.MethodGet || streams.IsPath(r.path) {
 		return handler
 	}
 	return func(c *gin.Context) error {
 		if request.IsConditional(c.Request) {
-			if err := setRunCondition(c, r); err != nil {
+			if err := setCondition(c, r); err != nil {
 				return err
 			}
 		}
@@ -25,22 +25,21 @@ func conditioned(r *route, handler request.Handler) request.Handler {
 	}
 }
 
-func setRunCondition(c *gin.Context, r *route) error {
-	operation, ofRun := strings.CutPrefix(r.path, "/v1/runs/:runId")
-	// A renewal is no command, and a replay is many.
-	if !ofRun || operation == "/lease" && r.method == http.MethodPut || operation == "/replay" {
-		return request.RefuseCondition(c.Request)
-	}
+func setCondition(c *gin.Context, r *route) error {
 	condition, err := request.ReadCondition(c.Request.Header, nil)
-	if operation == "/events" {
+	operation, ofRun := strings.CutPrefix(r.path, "/v1/runs/:runId")
+	switch {
+	case !ofRun, operation == "/lease" && r.method == http.MethodPut, operation == "/replay": // a renewal is no command, and a replay is many
+		err = request.RefuseCondition(c.Request)
+	case operation == "/events":
 		condition.Tail = nil // it is a part of the append
-	} else {
-		condition.Exists = false // only an append creates its run
 	}
-	if err != nil || condition.Tail == nil && !condition.Exists {
-		return err
+	condition.Exists = condition.Exists && operation == "/events" // only an append creates its run
+	if err == nil && ofRun {
+		condition.Run, err = request.RunID(c)
 	}
-	condition.Run, err = request.RunID(c)
-	request.SetCondition(c, condition)
+	if ofRun || r.path == "/v1/runs" || r.path == "/v1/schedules/:scheduleId" {
+		request.SetCondition(c, condition)
+	}
 	return err
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/runlog/runlog/event"
 )
 
 func TestConditionsOfStreams(t *testing.T) {
@@ -59,4 +61,76 @@ func TestConditionsOfRunsAndThreads(t *testing.T) {
 	h.must(200, "PATCH", "/v1/runs/a", patch, "If-Match", "*", "Expected-Offset", "1")
 	h.must(200, "POST", "/v1/runs/a/events", finished(), "If-Match", "*", "Expected-Offset", "1")
 	h.must(204, "DELETE", "/v1/runs/a", "", "Expected-Offset", "2")
+}
+
+func TestWritesThatOnlyCreate(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	ifNew := func(headers ...string) []string {
+		return append(headers, "If-None-Match", "*", "Content-Type", "application/json")
+	}
+	numbered := func(seq string) []string {
+		return ifNew("Producer-Id", "p", "Producer-Epoch", "0", "Producer-Seq", seq)
+	}
+	for range 2 { // a repeated request gets its first answer
+		h.has(h.must(201, "POST", "/v1/runs", `{"runId":"a","holder":"h"}`, ifNew("Idempotency-Key", "k")...), "epoch", "1")
+		h.has(h.must(200, "POST", "/v1/runs/b/events", started(), numbered("0")...), "tail", "1")
+	}
+	h.must(201, "POST", "/v1/runs", `{}`, ifNew()...)
+	h.problem(412, "precondition_failed", "POST", "/v1/runs", `{"runId":"a","holder":"h"}`, ifNew("Idempotency-Key", "other")...)
+	h.problem(412, "precondition_failed", "POST", "/v1/runs", `{"runId":"b"}`, ifNew()...)
+	h.problem(412, "precondition_failed", "POST", "/v1/runs/b/events", custom(1), numbered("1")...)
+	h.problem(412, "precondition_failed", "POST", "/v1/runs/b/replay", started()+"\n"+finished(), ifNew()...)
+	h.problem(412, "precondition_failed", "PATCH", "/v1/runs/b", `{"metadata":{"a":1}}`, ifNew()...)
+	h.must(200, "PATCH", "/v1/runs/b", `{"metadata":{"a":1}}`, "If-None-Match", `"other"`)
+
+	for path, body := range map[string]string{"/v1/schedules/s": `{"cron":"@daily"}`, "/v1/stream/s": started(), "/v1/stream/runs/s": started()} {
+		h.must(201, "PUT", path, body, ifNew()...)
+		h.problem(412, "precondition_failed", "PUT", path, body, ifNew()...)
+		h.problem(412, "precondition_failed", "DELETE", path, "", ifNew()...)
+	}
+	h.must(204, "DELETE", "/v1/schedules/s", "")
+	h.must(201, "PUT", "/v1/schedules/s", `{"cron":"@daily"}`, ifNew()...)
+
+	for _, path := range []string{"/v1/stream/s", "/v1/stream/runs/s"} {
+		ifChanged := []string{"If-None-Match", h.get(path).header.Get("ETag"), "Content-Type", "application/json"}
+		h.problem(412, "precondition_failed", "POST", path, custom(1), ifChanged...)
+		h.must(204, "POST", path, custom(1), "If-None-Match", `"other:0:1"`, "Content-Type", "application/json")
+		h.must(204, "POST", path, custom(2), ifChanged...)
+		h.must(201, "PUT", path+"2", "", ifChanged...)
+	}
+}
+
+func TestConditionsAtHeldLevels(t *testing.T) {
+	t.Parallel()
+	at := func(tail string, headers ...string) []string {
+		return append(headers, "Expected-Offset", tail, "Content-Type", "application/json")
+	}
+	numbered := func(tail, seq string, headers ...string) []string {
+		return at(tail, append(headers, "Producer-Id", "p", "Producer-Epoch", "0", "Producer-Seq", seq)...)
+	}
+	for _, level := range []event.Level{event.LevelJobs, event.LevelChanges} {
+		h := serve(t, newNode(t, level))
+		for _, path := range []string{"/v1/stream/s", "/v1/stream/runs/r"} {
+			h.must(404, "PUT", path, started(), at("1")...)
+			h.must(201, "PUT", path, started(), at("0", "If-None-Match", "*")...)
+			etag := h.get(path).header.Get("ETag")
+			h.problem(409, "offset_conflict", "POST", path, custom(1), numbered("0", "0")...)
+			h.must(200, "POST", path, custom(1), numbered("1", "0", "If-Match", etag)...)
+			h.must(204, "POST", path, custom(1), numbered("1", "0", "If-Match", etag)...)
+			h.problem(409, "offset_conflict", "POST", path, custom(2), numbered("1", "1")...)
+			h.problem(412, "precondition_failed", "POST", path, custom(2), at("2", "If-Match", etag)...)
+			h.must(200, "POST", path, finished(), numbered("2", "1", "Stream-Closed", "true")...)
+			h.must(204, "POST", path, finished(), numbered("2", "1", "Stream-Closed", "true")...)
+			h.has(h.get(path), "#", "3")
+		}
+		h.problem(409, "offset_conflict", "DELETE", "/v1/runs/r", "", at("2")...)
+		h.must(204, "DELETE", "/v1/runs/r", "", at("3")...)
+		h.must(201, "PUT", "/v1/schedules/s", `{"cron":"@daily"}`, "If-None-Match", "*")
+		for _, c := range h.node.proposed {
+			if c.Kind().Level() > level {
+				t.Errorf("level %d got a %s", level, c.Kind())
+			}
+		}
+	}
 }

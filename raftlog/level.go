@@ -13,7 +13,7 @@ func exceeds(command []byte, level event.Level) bool {
 	if event.Kind(command[0]).Level() > level {
 		return true
 	}
-	if event.Kind(command[0]) == event.KindConditional {
+	if kind := event.Kind(command[0]); kind == event.KindConditional || kind == event.KindExcluding {
 		c, err := event.DecodeCommand(command)
 		return err != nil || exceeds(event.AppendCommand(nil, c.(*event.Conditional).Command), level)
 	}

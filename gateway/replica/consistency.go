@@ -46,6 +46,10 @@ type State struct {
 		Roster() *event.Roster
 		Clock() event.Clock
 	}
+	// Streams is nil on a node that serves no streams.
+	Streams interface {
+		Stream(ctx context.Context, name event.StreamName) (event.Stream, error)
+	}
 	Wait time.Duration // how long a read waits at most
 
 	own ownWrites

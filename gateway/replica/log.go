@@ -31,7 +31,13 @@ func (l Log) Propose(ctx context.Context, cmd event.Command) (event.Result, erro
 	if l.State != nil {
 		cmd = l.State.forMembers(cmd)
 	}
-	res, err := l.Proposer.Propose(ctx, request.WithCondition(ctx, cmd))
+	sent := request.WithCondition(ctx, cmd)
+	if c, ok := sent.(*event.Conditional); ok && l.State != nil {
+		if sent, err = l.forLevel(ctx, c); err != nil {
+			return event.Result{}, err
+		}
+	}
+	res, err := l.Proposer.Propose(ctx, sent)
 	if err == nil && l.State != nil {
 		l.State.Wrote(cmd, res.Index)
 	}

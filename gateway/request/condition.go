@@ -11,44 +11,57 @@ import (
 	"github.com/runlog/runlog/gateway/response"
 )
 
-// IsConditional reports whether a request is a write with If-Match or Expected-Offset.
+// IsConditional reports whether a request is a write with If-Match, If-None-Match or Expected-Offset.
 func IsConditional(r *http.Request) bool {
-	return (r.Header["If-Match"] != nil || r.Header["Expected-Offset"] != nil) &&
+	return (r.Header["If-Match"] != nil || r.Header["If-None-Match"] != nil || r.Header["Expected-Offset"] != nil) &&
 		r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != http.MethodOptions
 }
 
-// maxETags limits the ETags in If-Match.
+// maxETags limits the ETags in a header.
 const maxETags = 64
 
-// ReadCondition reads If-Match and Expected-Offset. The caller adds the run or stream. version reads an ETag without its quotes.
+// ReadCondition reads the three headers. The caller adds the run or stream. version reads an ETag without its quotes.
 // It is nil for an object that has no ETag.
 func ReadCondition(h http.Header, version func(etag string) (event.StreamVersion, bool)) (event.Condition, error) {
 	tail, err := NumberHeader(h, "Expected-Offset")
 	c := event.Condition{Tail: (*event.Offset)(tail), Exists: h["If-Match"] != nil}
-	list := strings.Join(h["If-Match"], ",")
-	if err != nil || !c.Exists || list == "*" {
+	if err != nil {
 		return c, err
 	}
+	excluded, canMatch, err := readVersions(h, "If-None-Match", version)
+	if err != nil {
+		return c, err
+	}
+	if canMatch {
+		c.Unless = &event.Exclusion{Versions: excluded}
+	}
+	c.Versions, canMatch, err = readVersions(h, "If-Match", version)
+	if err == nil && c.Exists && !canMatch {
+		err = event.ErrPreconditionFailed
+	}
+	return c, err
+}
+
+// readVersions reads a list of ETags. canMatch says that the header is *, or that it has an ETag of this kind of object.
+func readVersions(h http.Header, name string, version func(string) (event.StreamVersion, bool)) (versions []event.StreamVersion, canMatch bool, err error) {
+	list := strings.Join(h[name], ",")
 	if strings.Count(list, ",") >= maxETags {
-		return c, response.Invalid("header", "If-Match", "has too many ETags")
+		return nil, false, response.Invalid("header", name, "has too many ETags")
 	}
 	for etag := range strings.SplitSeq(list, ",") {
 		etag = strings.TrimPrefix(strings.TrimSpace(etag), "W/") // proxies add it
 		for _, end := range encodedETags {
 			if bare, ok := strings.CutSuffix(strings.TrimPrefix(etag, `"`), end); ok && version != nil {
 				if v, ok := version(bare); ok {
-					c.Versions = append(c.Versions, v)
+					versions = append(versions, v)
 				}
 			}
 		}
 	}
-	if c.Versions == nil {
-		return c, event.ErrPreconditionFailed
-	}
-	return c, nil
+	return versions, list == "*" || versions != nil, nil
 }
 
-// RefuseCondition is for a write that has no run or stream to compare. It accepts only If-Match: *.
+// RefuseCondition is for a write that has no run or stream to compare. It accepts If-Match: *, and ignores If-None-Match.
 func RefuseCondition(r *http.Request) error {
 	if !IsConditional(r) {
 		return nil
@@ -70,6 +83,9 @@ func SetCondition(c *gin.Context, condition event.Condition) {
 // WithCondition returns the command under the condition of its request, if that has one.
 func WithCondition(ctx context.Context, cmd event.Command) event.Command {
 	if condition, ok := ctx.Value(conditionKey{}).(event.Condition); ok {
+		if creation, ok := cmd.(event.CreateRun); ok && condition.Run == "" {
+			condition.Run = creation.Run // its id is not in the path
+		}
 		return &event.Conditional{If: condition, Command: cmd}
 	}
 	return cmd

@@ -54,7 +54,7 @@ var problems = map[string]problemKind{
 	event.CodeFenced:              {status: 409, title: "Another writer holds the run"},
 	event.CodeRunEnded:            {status: 409, title: "The run has ended"},
 	event.CodeOffsetConflict:      {status: 409, title: "The run or stream has another tail"},
-	event.CodePreconditionFailed:  {status: 412, title: "If-Match does not hold"},
+	event.CodePreconditionFailed:  {status: 412, title: "If-Match or If-None-Match does not hold"},
 	event.CodeProducerGap:         {status: 409, title: "A sequence number was skipped"},
 	event.CodeProducerFenced:      {status: 403, title: "The producer has a higher epoch"},
 	event.CodeProducerConflict:    {status: 409, title: "The sequence number was used for another body"},

@@ -1,9 +1,9 @@
 package streams
 
 import (
+	"errors"
 	"net/http"
 	"regexp"
-	"slices"
 
 	"github.com/gin-gonic/gin"
 
@@ -33,7 +33,7 @@ func versionOf(etag string) (event.StreamVersion, bool) {
 	return event.StreamVersion{Generation: event.Generation(parts[1]), Tail: event.Offset(end), Closed: parts[3] != ""}, ok
 }
 
-// setCondition makes a write depend on its If-Match and Expected-Offset.
+// setCondition makes a write depend on its If-Match, If-None-Match and Expected-Offset.
 func setCondition(c *gin.Context, s stream) (err error) {
 	if !request.IsConditional(c.Request) {
 		return nil
@@ -55,22 +55,36 @@ func setCondition(c *gin.Context, s stream) (err error) {
 // because a deleted run keeps it for more than a day.
 func conditionOfRun(r *http.Request, s runStream) (event.Condition, error) {
 	c, err := request.ReadCondition(r.Header, versionOf)
-	if err != nil || c.Versions == nil {
+	excludesETags := c.Unless != nil && c.Unless.Versions != nil
+	if err != nil || c.Versions == nil && !excludesETags {
 		return c, err
 	}
 	if err := s.replica.Freshen(r.Context()); err != nil {
 		return c, err
 	}
 	run, err := s.runs.RunHead(r.Context(), s.id)
-	if err != nil {
+	if err != nil && (c.Exists || !errors.Is(err, event.ErrRunNotFound)) {
 		return c, err
 	}
-	c.Versions = slices.DeleteFunc(c.Versions, func(v event.StreamVersion) bool { return v.Generation != generationOf(&run) })
-	if len(c.Versions) == 0 {
-		return c, event.ErrPreconditionFailed
+	if excludesETags {
+		if c.Unless.Versions = versionsOf(&run, c.Unless.Versions); c.Unless.Versions == nil {
+			c.Unless = nil
+		}
 	}
-	for i := range c.Versions {
-		c.Versions[i].Generation = ""
+	if c.Versions != nil {
+		if c.Versions = versionsOf(&run, c.Versions); c.Versions == nil {
+			return c, event.ErrPreconditionFailed
+		}
 	}
 	return c, nil
+}
+
+// versionsOf returns the versions that belong to a run, without their generation.
+func versionsOf(run *event.Run, all []event.StreamVersion) (own []event.StreamVersion) {
+	for _, v := range all {
+		if v.Generation == generationOf(run) {
+			own = append(own, event.StreamVersion{Tail: v.Tail, Closed: v.Closed})
+		}
+	}
+	return own
 }

@@ -2,7 +2,6 @@ package rules
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
@@ -10,51 +9,94 @@ import (
 
 // applyConditional applies a command unless its condition is false.
 func applyConditional(tx *transaction, position int, c *event.Conditional) (event.Result, error) {
-	log, version, err := subjectOf(tx, &c.If)
-	if missing, ok := errors.AsType[event.Refusal](err); ok {
-		if c.If.Exists || c.If.Tail != nil && *c.If.Tail > 0 {
-			return refuse(missing), nil
-		}
-		return applyCommand(tx, position, c.Command)
-	}
-	if err != nil {
-		return event.Result{}, err
-	}
-	switch p, fenced, err := checkProducer(tx, log, producerOf(c.Command)); {
-	case err != nil:
-		return event.Result{}, err
-	case p.repeated(), fenced != nil: // it writes nothing
-	case c.If.Tail != nil && *c.If.Tail != log.Tail:
-		return refuse(&event.OffsetConflict{Expected: *c.If.Tail, Tail: log.Tail}), nil
-	case len(c.If.Versions) > 0 && !slices.Contains(c.If.Versions, version):
-		return refuse(event.ErrPreconditionFailed), nil
+	if refusal, err := checkCondition(tx, c); refusal != nil || err != nil {
+		return event.Result{Refusal: refusal}, err
 	}
 	return applyCommand(tx, position, c.Command)
 }
 
-// subjectOf returns the run or stream of a condition. If there is none, the error is a refusal.
-func subjectOf(tx *transaction, c *event.Condition) (*stored.LogHead, event.StreamVersion, error) {
-	if c.Run != "" {
-		r, err := findRun(tx, c.Run)
-		if err != nil {
-			return nil, event.StreamVersion{}, err
+// checkCondition returns a refusal if the condition is false. It lets a repeated request pass, because that writes nothing.
+func checkCondition(tx *transaction, c *event.Conditional) (event.Refusal, error) {
+	s, err := subjectOf(tx, c)
+	if missing, ok := errors.AsType[event.Refusal](err); ok {
+		if c.If.NeedsSubject() {
+			return missing, nil
 		}
-		return &r.LogHead, event.StreamVersion{Tail: r.Tail, Closed: r.Ended()}, nil
+		return nil, nil
 	}
-	s, err := findStream(tx, c.Stream)
 	if err != nil {
-		return nil, event.StreamVersion{}, err
+		return nil, err
 	}
-	return &s.LogHead, event.StreamVersion{Generation: s.Generation(), Tail: s.Tail, Closed: s.Closed}, nil
+	if p, fenced, err := checkProducer(tx, s.log, producerOf(c.Command)); err != nil || p.repeated() || fenced != nil {
+		return nil, err
+	}
+	if c.If.Unless != nil && s.createKey != (event.IdempotencyKey{}) && s.createKey == createKeyOf(c.Command) {
+		return nil, nil
+	}
+	return c.If.Check(s.version), nil
 }
 
-// producerOf returns the producer of an append to a stream, or nil.
+// subject is the run or stream of a condition. It is empty for a schedule.
+type subject struct {
+	log       *stored.LogHead
+	version   event.StreamVersion
+	createKey event.IdempotencyKey
+}
+
+// subjectOf finds what a condition is about. If that does not exist, the error is a refusal.
+func subjectOf(tx *transaction, c *event.Conditional) (subject, error) {
+	switch {
+	case c.If.Run != "":
+		r, err := findRun(tx, c.If.Run)
+		if err != nil {
+			return subject{}, err
+		}
+		return subject{&r.LogHead, event.StreamVersion{Tail: r.Tail, Closed: r.Ended()}, r.CreateKey}, nil
+	case c.If.Stream != "":
+		s, err := findStream(tx, c.If.Stream)
+		if err != nil {
+			return subject{}, err
+		}
+		return subject{&s.LogHead, event.StreamVersion{Generation: s.Generation(), Tail: s.Tail, Closed: s.Closed}, s.CreateKey}, nil
+	case tx.state.Schedules.Find(scheduleIDOf(c.Command)) == nil:
+		return subject{}, event.ErrScheduleNotFound
+	}
+	return subject{}, nil
+}
+
+// producerOf returns the producer of an append, or nil.
 func producerOf(c event.Command) *event.Producer {
 	switch c := c.(type) {
+	case *event.Append:
+		return c.Producer
 	case *event.AppendStream:
 		return c.Producer
 	case *event.AppendRunStream:
 		return c.Producer
 	}
 	return nil
+}
+
+// createKeyOf returns the key of a command that creates a run or stream, or the zero key.
+func createKeyOf(c event.Command) event.IdempotencyKey {
+	switch c := c.(type) {
+	case event.CreateRun:
+		return c.Key
+	case *event.CreateStream:
+		return c.Key
+	case *event.OpenRunStream:
+		return c.Key
+	}
+	return event.IdempotencyKey{}
+}
+
+// scheduleIDOf returns the schedule that a client's command changes, or "".
+func scheduleIDOf(c event.Command) event.ScheduleID {
+	switch c := c.(type) {
+	case *event.PutSchedule:
+		return c.ID
+	case event.DeleteSchedule:
+		return c.ID
+	}
+	return ""
 }

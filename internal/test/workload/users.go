@@ -8,7 +8,19 @@ import (
 
 // The moves of those who create, answer, cancel and delete runs.
 
-func create(w *Workload) { w.send(creation(w, w.thread(), started)) }
+func create(w *Workload) {
+	c := creation(w, w.thread(), started)
+	w.sendIfNew(c.Run, c)
+}
+
+// sendIfNew sometimes sends a command twice, under the condition that its run does not exist.
+func (w *Workload) sendIfNew(run event.RunID, c event.Command) {
+	if w.has(event.LevelLifetimes) && w.uses(conditions, 2) {
+		c = &event.Conditional{If: event.Condition{Run: run, Unless: &event.Exclusion{}}, Command: c}
+		w.send(c)
+	}
+	w.send(c)
+}
 
 // creation draws a run that has its host from the start, that is empty, or that waits for a claim.
 func creation(w *Workload, thread event.ThreadID, first string) event.CreateRun {
@@ -65,7 +77,7 @@ func createByAppend(w *Workload) {
 	c := appending(w, event.Run{RunID: w.newRun(), Epoch: sometimes[event.Epoch](w, 20, 1), Tail: sometimes[event.Offset](w, 4, 1)},
 		append([]string{first}, of(w, nil, content(w), []string{finished})...)...)
 	c.Sender, w.firstEvents[c.Run] = w.sender(), first
-	w.send(c)
+	w.sendIfNew(c.Run, c)
 }
 
 func createAgain(w *Workload) {

@@ -1,0 +1,74 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"github.com/runlog/runlog/event"
+)
+
+// forLevel returns a conditional command in a form that all members know. If they know no conditions, this node checks the
+// condition before the write, and another write can come in between.
+func (l Log) forLevel(ctx context.Context, c *event.Conditional) (event.Command, error) {
+	if c.If.Unless != nil {
+		if known, err := l.State.HasLevel(ctx, event.LevelLifetimes); known || err != nil {
+			return c, err
+		}
+		c.If.Unless = nil // as on the older members
+	}
+	if c.If.Tail == nil && !c.If.Exists {
+		return c.Command, nil
+	}
+	if known, err := l.State.HasLevel(ctx, event.LevelChanges); known || err != nil {
+		return c, err
+	}
+	version, err := l.State.versionOf(ctx, &c.If) // HasLevel has made the state fresh
+	if _, missing := errors.AsType[event.Refusal](err); missing && !c.If.NeedsSubject() {
+		return c.Command, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	refusal := c.If.Check(version)
+	if refusal == nil {
+		return c.Command, nil
+	}
+	if repeated, err := l.mayRepeat(ctx, c.Command); repeated || err != nil {
+		return c.Command, err
+	}
+	return nil, refusal
+}
+
+// versionOf returns the version of the run or stream of a condition.
+func (s *State) versionOf(ctx context.Context, c *event.Condition) (event.StreamVersion, error) {
+	if c.Run != "" {
+		run, err := s.Runs.RunHead(ctx, c.Run)
+		return event.StreamVersion{Tail: run.Tail, Closed: run.Ended}, err
+	}
+	stream, err := s.Streams.Stream(ctx, c.Stream)
+	return event.StreamVersion{Generation: stream.Generation, Tail: stream.Tail, Closed: stream.Closed}, err
+}
+
+// mayRepeat reports whether a command is a producer's append that cannot write, because its number is used or its stream is
+// closed. Only Apply knows the producers. So it gets an empty append with a number that is too high, and names the next one.
+func (l Log) mayRepeat(ctx context.Context, cmd event.Command) (bool, error) {
+	var producer *event.Producer
+	var question event.Command
+	ahead := &event.Producer{Seq: math.MaxInt64}
+	switch c := cmd.(type) {
+	case *event.AppendStream:
+		producer, question = c.Producer, &event.AppendStream{Name: c.Name, Producer: ahead}
+	case *event.AppendRunStream:
+		producer, question = c.Producer, &event.AppendRunStream{Run: c.Run, Epoch: c.Epoch, Holder: c.Holder, Producer: ahead}
+	}
+	if producer == nil {
+		return false, nil
+	}
+	ahead.ID, ahead.Epoch = producer.ID, producer.Epoch
+	res, err := l.Proposer.Propose(ctx, question)
+	if gap, ok := res.Refusal.(*event.ProducerGap); ok {
+		return producer.Seq < gap.ExpectedSeq, err
+	}
+	return errors.Is(res.Refusal, event.ErrStreamClosed), err
+}
