@@ -1,7 +1,7 @@
 // Gives the description that a node serves to a linter and to two generators, and runs the generated clients.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { startCluster } from "../../js/tests/stage.js";
 
@@ -38,7 +38,8 @@ test("the client of openapi-typescript", () => {
   run("node generated/client.js");
 });
 
-test("the client of oapi-codegen", () => {
+test("the client of oapi-codegen", (t) => {
+  t.after(() => rmSync("go/api.go", { force: true })); // the checks of the source must not see it
   run("go -C go tool oapi-codegen -generate types,client -package api -o api.go ../generated/openapi.json");
   run("go -C go test -vet=all -count=1");
 });

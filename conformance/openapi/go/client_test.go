@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	_ "github.com/oapi-codegen/runtime" // keeps it in go.mod while the generated file is absent
 )
 
 func must[T any](value T, err error) T {
