@@ -163,7 +163,8 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 		return true
 	}
 	l.tenure.Store(nil)
-	if err := l.startTerm(ctx, term); err != nil {
+	ten, err := l.startTerm(ctx, term)
+	if err != nil {
 		if ctx.Err() == nil {
 			l.logger.Warn("leader start failed", "term", term, "error", err)
 		}
@@ -173,15 +174,17 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 		return false
 	}
 	l.ends.term.Store(term)
-	l.tenure.Store(beginTenure(term, l.state.LogTime(), asleep))
+	ten.base += max(l.state.LogTime()-ten.now(), 0) // an earlier leader may have written a later time
+	l.tenure.Store(ten)
 	l.metrics.leaderships.Inc()
 	l.logger.Info("leadership gained", "term", term, "index", l.state.Applied())
 	return true
 }
 
 // startTerm proposes LeaderStart and waits until it is applied. Then everything that earlier leaders committed is
-// applied, too. Only this entry lets the log's time leap. Apply never lets it go back.
-func (l *leadership) startTerm(ctx context.Context, term uint64) error {
+// applied, too. Only this entry lets the log's time leap. Apply never lets it go back. The time of the returned
+// tenure counts from the entry's time, however long the commit takes.
+func (l *leadership) startTerm(ctx context.Context, term uint64) (*tenure, error) {
 	c := event.LeaderStart{Term: term, ClusterID: l.state.ClusterID()}
 	commands := []event.Command{c}
 	if c.ClusterID == "" {
@@ -192,7 +195,8 @@ func (l *leadership) startTerm(ctx context.Context, term uint64) error {
 		}
 	}
 	now, clock := l.time.opening(ctx)
-	return l.commit(ctx, event.AppendEntry(nil, event.Entry{Time: now, Commands: append(commands, clock...)}))
+	ten := beginTenure(term, now, asleep)
+	return ten, l.commit(ctx, event.AppendEntry(nil, event.Entry{Time: now, Commands: append(commands, clock...)}))
 }
 
 // commit writes an entry without the queue, and waits until it is applied.

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/runlog/runlog/event"
 )
 
@@ -91,5 +93,24 @@ func TestLogStaysAheadWhenClocksAreCorrected(t *testing.T) {
 		}
 		c.leader()
 		c.checkClocks(t, "after a long stop", 0, 0, 1, 2)
+	})
+}
+
+func TestSlowFirstCommitDoesNotDelayTheTime(t *testing.T) {
+	t.Parallel()
+	var slow atomic.Bool
+	inBubble(t, func(_ string, c *Config) {
+		c.WrapLogStore = func(inner raft.LogStore) raft.LogStore { return busyLog{inner, &slow} }
+	}, func(t *testing.T, c *cluster) {
+		slow.Store(true)
+		leader := c.nodes[c.leader()]
+		slow.Store(false)
+		asked := event.Time(time.Now().UnixMilli())
+		if err := leader.write(`1`); err != nil {
+			t.Fatal(err)
+		}
+		if lag := asked - leader.fake.LogTime(); lag > 1 {
+			t.Errorf("the entry is %d ms older than its request", lag)
+		}
 	})
 }
