@@ -82,10 +82,12 @@ type Config struct {
 	VerifyState func(context.Context) (index uint64, err error)
 
 	Version string       // names this build for people
-	Logger  *slog.Logger // nil: there are no logs
+	Logger  *slog.Logger // nil: there are no logs. The node waits for its handler, so that must not block
 	Traces  string       // URL of an OpenTelemetry collector, for OTLP over HTTP. Empty: there are no traces
 	// TraceRuns also sends the spans of each run that ends to Traces. TraceTexts adds messages, arguments and results to them.
 	TraceRuns, TraceTexts bool
+	// DroppedLogLines returns how many lines Logger has dropped, for the metrics. It is optional.
+	DroppedLogLines func() uint64
 	// RaftMetrics adds the metrics of the Raft library. They are global, so set it for only one node of a process.
 	RaftMetrics bool
 	// Commands returns the commands and flags of the program in Markdown, for the manual. It is optional.

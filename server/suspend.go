@@ -72,6 +72,11 @@ func (c *Config) registry(suspended bool) *prometheus.Registry {
 	if folder := c.Security.Folder; folder != nil {
 		registry.MustRegister(expiries{folder})
 	}
+	if dropped := c.DroppedLogLines; dropped != nil {
+		registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "runlog_stderr_dropped_lines_total", Help: "Lines that the node has not logged, because its standard error was blocked.",
+		}, func() float64 { return float64(dropped()) }))
+	}
 	disk := c.disk
 	if disk == nil {
 		return registry

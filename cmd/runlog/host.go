@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -52,7 +53,9 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	log := slog.New(slog.NewTextHandler(t.Err, nil))
+	stderr := t.Err // the worker has its own queue, and can live longer than its parent
+	logger := func(to io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(to, nil)) }
+	log := logger(queueLog(t, logger))
 	prefix, err := c.prefix(ctx, cl)
 	if err != nil {
 		return err
@@ -62,10 +65,15 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		if err != nil {
 			return err
 		}
+		agentLog, finish, err := pipeTo(t.Err)
+		if err != nil {
+			return err
+		}
+		defer finish()
 		return process.Work(ctx, host.Config{
 			Client: cl, Name: event.HolderID(c.Name), Agent: c.Agent, Prefix: prefix, Command: c.Command, Env: agentEnvironment(os.Environ(), access),
 			Interrupted: host.Interrupted(c.Interrupted), LeaseMs: c.LeaseMs, TakeoverMs: c.TakeoverMs, AcceptRuns: c.AcceptRuns,
-			AgentLog: t.Err, Logger: log,
+			AgentLog: agentLog, Logger: log,
 		})
 	}
 	brief, err := c.Client()
@@ -74,7 +82,7 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	parent := process.Parent{
 		Name: c.Name, Prefix: prefix, Listen: c.Listen, Servers: c.Server, Client: cl, LockClient: brief,
-		WorkerArgs: c.workerArgs, WorkerLog: t.Err, Logger: log,
+		WorkerArgs: c.workerArgs, WorkerLog: stderr, Logger: log,
 		Ready: func(addr net.Addr, servers []string) {
 			fmt.Fprintf(t.Out, "ready http://%s\n", addr)
 			log.Info("a web page shows the runs of this host", "address", cli.WebPage(servers[0]))

@@ -129,6 +129,7 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 		out.to = cli.EscapeForScreen(t.Out)
 	}
 	t = &cli.Terminal{In: t.In, Out: out, Err: t.Err, Screen: screen}
+	defer flushLog(t)
 	var cl commandLine
 	exited := -1
 	parser := newParser(&cl,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/netip"
 	"net/url"
@@ -104,7 +105,8 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	defer c.tuneRuntime(ctx)()
-	cfg.Logger = c.logger(t)
+	queue := queueLog(t, c.logger)
+	cfg.Logger, cfg.DroppedLogLines = c.logger(queue), queue.Dropped
 	log := cfg.Logger.With("node", c.ID)
 	cfg.Security.Folder, err = c.folder(log)
 	if err == nil && len(c.Join) > 0 {
@@ -262,16 +264,16 @@ func (c *serveCmd) checkValues() error {
 	return nil
 }
 
-func (c *serveCmd) logger(t *cli.Terminal) *slog.Logger {
+func (c *serveCmd) logger(to io.Writer) *slog.Logger {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(c.LogLevel)); err != nil {
 		panic(err) // the flag's enum allows levels only
 	}
 	options := &slog.HandlerOptions{Level: level}
 	if c.LogFormat == "json" {
-		return slog.New(slog.NewJSONHandler(t.Err, options))
+		return slog.New(slog.NewJSONHandler(to, options))
 	}
-	return slog.New(slog.NewTextHandler(t.Err, options))
+	return slog.New(slog.NewTextHandler(to, options))
 }
 
 // tuneRuntime adapts the Go runtime to the node's work. The environment variables of the runtime have priority. The

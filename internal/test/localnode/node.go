@@ -40,6 +40,7 @@ type Node struct {
 	Binary              string       // the binary of its next process; empty: the one of [Binary]
 
 	t       T
+	pipe    *LogPipe      // nil: processes write to LogFile themselves
 	current string        // the result of [Binary]
 	cmd     *exec.Cmd     // nil while the node is down
 	gone    chan struct{} // closed when the process has ended
@@ -100,6 +101,9 @@ func (n *Node) Spawn(args ...string) (*exec.Cmd, error) {
 		return nil, err
 	}
 	defer log.Close()
+	if n.pipe != nil {
+		log = n.pipe.Input
+	}
 	cmd := exec.Command(cmp.Or(n.Binary, n.current), append([]string{"serve", "--id", n.ID, "--data", n.Dir, "--http", n.HTTP, "--raft", n.Raft}, args...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = DieWithParent()

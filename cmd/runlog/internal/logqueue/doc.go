@@ -1,0 +1,2 @@
+// Package logqueue keeps a process working while nobody reads its log.
+package logqueue

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"io"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/cmd/runlog/internal/logqueue"
+)
+
+// queueLog puts a queue before the terminal's standard error, so that a blocked log does not stop a server. run flushes it.
+func queueLog(t *cli.Terminal, logger func(io.Writer) *slog.Logger) *logqueue.Queue {
+	queue := logqueue.New(t.Err, func(to io.Writer, lines uint64) {
+		logger(to).Error("lines of this log were dropped, because its output was blocked", "lines", lines)
+	})
+	t.Err = queue
+	return queue
+}
+
+// flushLog gives the last lines of a queued log some time to be written.
+func flushLog(t *cli.Terminal) {
+	if queue, ok := t.Err.(*logqueue.Queue); ok {
+		queue.Flush()
+	}
+}
+
+// pipeTo returns a file through which child processes write to a log. With another kind of writer, package exec would report
+// the end of a child only after the end of that child's own children. The caller must call finish.
+func pipeTo(log io.Writer) (_ *os.File, finish func(), _ error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	var copying sync.WaitGroup
+	copying.Go(func() { _, _ = io.Copy(log, r) }) // only the deadline can cause an error
+	return w, func() {
+		w.Close()
+		_ = r.SetReadDeadline(time.Now().Add(100 * time.Millisecond)) // pipes have deadlines
+		copying.Wait()
+		r.Close()
+	}, nil
+}
