@@ -3,6 +3,7 @@ package raftlog
 import (
 	"io"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -157,7 +158,11 @@ func TestLagCountsFromTheLeader(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.handOver(t, 0)
 		slow.Store(true)
-		c.proposeBig(t, 0, 0, 100)
+		for range 100 { // too large for a few messages
+			if err := c.nodes[0].write(`"` + strings.Repeat("x", 256<<10) + `"`); err != nil {
+				t.Fatal(err)
+			}
+		}
 		time.Sleep(7 * time.Second)
 		got, want := c.nodes[2].Status(), c.nodes[0].Status()
 		if got.Lag == 0 || got.Lag != want.Commit-got.Applied {

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -26,6 +27,8 @@ const (
 	trimEvery = 500 * time.Millisecond
 	// lostAfter is how long such a member can be silent. Then the leader keeps no entries for it.
 	lostAfter = 5 * time.Second
+	// starvedAfter is the same for a member that answers, but at which no entry arrives. Raft can need 20 s to try again.
+	starvedAfter = 30 * time.Second
 )
 
 // compactor keeps the log short. It takes a snapshot after each snapshotBytes of log. It also takes one when the disk
@@ -50,8 +53,15 @@ type compactor struct {
 
 // position is what the compactor knows about a member.
 type position struct {
-	index       uint64    // the member needs this entry and those after it. 0: all, or unknown
-	silentSince time.Time // zero: it has answered the last question
+	index        uint64    // the member needs this entry and those after it. 0: all, or unknown
+	silentSince  time.Time // zero: it has answered the last question
+	starvedSince time.Time // zero: it gets entries or a snapshot
+}
+
+// lost reports whether the leader has waited long enough for the member.
+func (p position) lost() bool {
+	return !p.silentSince.IsZero() && time.Since(p.silentSince) >= lostAfter ||
+		!p.starvedSince.IsZero() && time.Since(p.starvedSince) >= starvedAfter
 }
 
 // run compacts until ctx ends.
@@ -112,11 +122,14 @@ func (c *compactor) needed(ctx context.Context) uint64 {
 		case r.status != nil:
 			// A snapshot's state can be newer than its index, and the end of a log can differ from the leader's.
 			p = position{index: min(r.status.Applied, r.status.LastIndex)}
+			if r.status.Starved && !c.survey.status().Exporting {
+				p.starvedSince = cmp.Or(c.members[id].starvedSince, time.Now())
+			}
 		case p.silentSince.IsZero():
 			p.silentSince = time.Now()
 		}
 		members[id] = p
-		if p.silentSince.IsZero() || time.Since(p.silentSince) < lostAfter {
+		if !p.lost() {
 			first = min(first, p.index)
 		}
 	}

@@ -193,8 +193,7 @@ func (c Config) raftConfig() *raft.Config {
 	rc.ElectionTimeout = c.ElectionTimeout
 	rc.LeaderLeaseTimeout = c.HeartbeatTimeout
 	rc.CommitTimeout = c.CommitTimeout
-	// This package forms groups, so one AppendEntries rarely has many entries. While a follower catches up, this
-	// limits a message, and the write to the log that follows, to 16 MiB.
+	// Raft reads this many entries at once, whatever their size. transport.Filling adds more if they are small.
 	rc.MaxAppendEntries = 16
 	// Snapshots depend on bytes (compactor.go). Raft's own trigger only limits the number of entries between them.
 	rc.SnapshotThreshold = entriesPerSnapshot

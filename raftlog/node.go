@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -45,6 +46,7 @@ type Node struct {
 	early     *transport.Early
 	matching  *transport.Matching // nil: the transport is used without it and without early
 	raft      *raft.Raft
+	exports   atomic.Int32 // see snapshotSender
 
 	configured configured
 
@@ -65,6 +67,7 @@ type Node struct {
 	failover   *failover.Watch
 	contact    *failover.Contact
 	succession *failover.Succession
+	staleness  *staleness
 	verified   *verifier
 	reads      *reads
 	committer  *committer
@@ -195,18 +198,20 @@ func (n *Node) startRaft() error {
 	}
 	fsm := &machine{State: n.state, snapshots: n.snapshots, configured: &n.configured, condemn: n.failure.condemn}
 	n.guard.Growth.CountReads(true)
-	t := n.network.Raft()
+	t, snapshots := n.network.Raft(), raft.SnapshotStore(n.snapshots)
 	if full, ok := t.(transport.Full); ok {
 		n.early = transport.NewEarly(full, n.commitIndex)
 		n.guard.Writing = n.early.Writing
-		n.matching = transport.NewMatching(n.early, n.guard, n.snapshots.Latest)
+		sender := snapshotSender{Full: transport.Filling{Full: n.early, Log: n.guard}, questions: n.questions, exports: &n.exports}
+		snapshots = snapshot.Lazy{Store: n.snapshots}
+		n.matching = transport.NewMatching(sender, n.guard, n.snapshots.Latest)
 		t = transport.NewHeartbeats(n.matching, n.stores.Votes.StoredTerm)
 	}
 	var votes raft.StableStore = n.stores.Votes
 	if n.cfg.WrapVotes != nil {
 		votes = n.cfg.WrapVotes(votes)
 	}
-	n.raft, err = raft.NewRaft(rc, fsm, n.log, guard.NewVotes(votes, n.failStop), n.snapshots, t)
+	n.raft, err = raft.NewRaft(rc, fsm, n.log, guard.NewVotes(votes, n.failStop), snapshots, t)
 	n.guard.Growth.CountReads(false)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", errors.Join(err, fsm.failed))

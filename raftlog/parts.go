@@ -34,6 +34,10 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	n.succession = &failover.Succession{Contact: n.contact, Questions: n.questions, HandOver: n.handover.transferTo, Logger: n.logger}
 	if n.matching != nil {
 		n.failover.Hangups, n.failover.Campaign, n.succession.Campaign = n.network.Hangups(), n.matching.Campaign, n.matching.Campaign
+		n.succession.Starved = n.matching.Progress.Starved
+	}
+	n.staleness = &staleness{
+		after: max(staleAfter, 5*cfg.ElectionTimeout, 5*cfg.CommitTimeout), status: n.Status, matching: n.matching, logger: n.logger,
 	}
 	timekeeper := &timekeeper{wallClock: cfg.WallClock, skips: cfg.Skips, raft: n.raft, survey: n.survey, state: n.state}
 	n.leadership = &leadership{
@@ -97,7 +101,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	}
 	return []func(context.Context){
 		n.leadership.run, n.failover.Run, n.contact.Run, n.succession.Run, n.lessor.run, expiry.run, n.space.run, compactor.run,
-		n.comparison.run, scrubber.run, autopilot.run, n.eraser.run,
+		n.comparison.run, scrubber.run, autopilot.run, n.eraser.run, n.staleness.run,
 		func(ctx context.Context) { every(ctx, healEvery, n.healTwins) },
 	}
 }

@@ -59,7 +59,7 @@ func caughtUpCheck(s Status, started uint64, following bool) Check {
 	if s.Role != RoleLeader && !following {
 		return Check{"caughtUp", false, detail + ", and no leader sends its log"}
 	}
-	return Check{"caughtUp", started == s.Term && s.Lag <= readyLag, detail}
+	return Check{"caughtUp", started == s.Term && s.Lag <= readyLag && !s.Stale, detail}
 }
 
 // diskCheck succeeds while the disk is low, because the node still does all its work. If the disks of all nodes fill

@@ -47,6 +47,13 @@ type Status struct {
 	// WallTime is the clock of the node's machine, and LogTime its estimate of the log's time. Older versions send 0.
 	WallTime event.Time `json:"-"`
 	LogTime  event.Time `json:"-"`
+	// Exporting: the node prepares a snapshot for another one, which gets no entries meanwhile.
+	Exporting bool `json:"-"`
+	// Starved: the node does not lead, and gets neither entries nor a snapshot.
+	Starved bool `json:"-"`
+	// Stale: the node has not been up to date for longer than an election takes. It is cut off, gets no entries or is far
+	// behind, or the whole cluster has no leader.
+	Stale bool `json:"-"`
 }
 
 // NodeStatus is one node of a [ClusterStatus].
@@ -94,6 +101,7 @@ func (n *Node) Status() Status {
 		Term: n.raft.CurrentTerm(), Commit: n.raft.CommitIndex(), LastIndex: n.raft.LastIndex(), Applied: n.state.Applied(),
 		DirID: n.identity.DirID, Level: n.cfg.Level, HoldsLevel: n.cfg.HoldLevel, Version: n.cfg.Version, Disk: n.cfg.disk().Level,
 		LogTime: n.state.Clock().Now, WallTime: event.Time(n.cfg.WallClock().UnixMilli()),
+		Exporting: n.exports.Load() > 0, Stale: n.staleness.stale.Load(),
 	}
 	switch n.raft.State() {
 	case raft.Leader:
@@ -107,6 +115,7 @@ func (n *Node) Status() Status {
 	}
 	if n.matching != nil {
 		s.Commit = max(s.Commit, n.matching.Progress.Committed())
+		s.Starved = s.Role != RoleLeader && n.matching.Progress.Starved()
 	}
 	if s.Commit > s.Applied {
 		s.Lag = s.Commit - s.Applied

@@ -21,7 +21,8 @@ const (
 	askTimeout = time.Second
 )
 
-// Succession replaces a leader that still sends its log, but that a majority of the voters cannot reach.
+// Succession replaces a leader that still sends heartbeats, but from which a majority of the voters is cut off. They cannot
+// reach it, or they do not get its log.
 type Succession struct {
 	Contact *Contact
 	// Questions reaches the other nodes. Their method Reach must return [Succession.Reach].
@@ -30,33 +31,68 @@ type Succession struct {
 	HandOver func(context.Context, []raft.Server) error
 	// Campaign makes Raft stand for election. nil: it cannot.
 	Campaign func()
-	Logger   *slog.Logger
+	// Starved reports whether this node gets neither entries nor a snapshot. nil: it cannot know.
+	Starved func() bool
+	Logger  *slog.Logger
 
 	mu       sync.Mutex
-	replaces Leader // the leader for which this node is a candidate. Zero: none
+	replaces Leader  // the leader for which this node is a candidate. Zero: none
+	starved  silence // for how long a leader has had entries that do not arrive
 }
 
 // Reach is what a node says about a leader.
 type Reach struct {
-	// CutOff says that the node follows the leader and cannot reach it.
+	// CutOff says that the node follows the leader, and cannot reach it or does not get its log.
 	CutOff bool
 	// Candidate says that the node also reaches enough voters that are cut off to be elected by them.
 	Candidate bool
+	// LastIndex is the end of the node's log. Older versions send 0.
+	LastIndex uint64
 }
 
 // Reach answers another node.
 func (s *Succession) Reach(leader Leader) Reach {
-	cutOff := follows(s.Contact.Raft, leader) && s.Contact.silenceOf(leader).periods >= cutOffAfter
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Reach{CutOff: cutOff, Candidate: cutOff && s.replaces == leader}
+	periods := s.Contact.silenceOf(leader).periods
+	if s.starved.leader == leader {
+		periods = max(periods, s.starved.periods)
+	}
+	cutOff := follows(s.Contact.Raft, leader) && periods >= cutOffAfter
+	return Reach{CutOff: cutOff, Candidate: cutOff && s.replaces == leader, LastIndex: s.Contact.Raft.LastIndex()}
+}
+
+// noteStarvation counts the periods in which this node gets no entries, although its leader waits for a commit.
+func (s *Succession) noteStarvation(ctx context.Context, leader Leader, addr raft.ServerAddress) {
+	starved := s.Starved != nil && follows(s.Contact.Raft, leader) && s.Starved() && s.stuck(ctx, addr)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !starved || s.starved.leader != leader {
+		s.starved = silence{leader: leader}
+	}
+	if starved {
+		s.starved.periods++
+	}
+}
+
+// stuck reports whether the leader has entries that are not committed, and prepares no snapshot. No answer counts as yes.
+func (s *Succession) stuck(ctx context.Context, leader raft.ServerAddress) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var status struct {
+		Commit, LastIndex uint64
+		Exporting         bool
+	}
+	err := s.Questions.Ask(ctx, leader, "Status", &struct{ Unused bool }{}, &status)
+	return err != nil || status.Commit < status.LastIndex && !status.Exporting
 }
 
 // Run does the leader's or the follower's part once in each period, until ctx ends.
 func (s *Succession) Run(ctx context.Context) {
 	waited := 0 // periods as a candidate
 	for sleep.For(ctx, s.Contact.Period) == nil {
-		leader, _ := leaderOf(s.Contact.Raft)
+		leader, addr := leaderOf(s.Contact.Raft)
+		s.noteStarvation(ctx, leader, addr)
 		if leader.ID == s.Contact.Self {
 			s.yield(ctx, leader)
 		}
@@ -65,7 +101,7 @@ func (s *Succession) Run(ctx context.Context) {
 			waited = 0
 		}
 		if waited >= campaignAfter && first && s.Campaign != nil && s.Reach(leader).CutOff {
-			s.Logger.Warn("a majority cannot reach the leader: standing for election", "leader", string(leader.ID), "term", leader.Term)
+			s.Logger.Warn("a majority is cut off from the leader: standing for election", "leader", string(leader.ID), "term", leader.Term)
 			waited = 0
 			s.Campaign()
 		}
@@ -85,23 +121,25 @@ func (s *Succession) yield(ctx context.Context, self Leader) {
 	if len(candidates) == 0 {
 		return
 	}
-	s.Logger.Warn("a majority cannot reach this leader: transferring leadership. Check firewalls and this node's advertised address")
+	s.Logger.Warn("a majority is cut off from this leader: transferring leadership. Check firewalls, the MTU and this node's advertised address")
 	if err := s.HandOver(ctx, candidates); err != nil {
 		s.Logger.Warn("cannot transfer leadership", "error", err)
 	}
 }
 
-// canvass finds out whether this node is a candidate, and whether no candidate has a lower id.
+// canvass finds out whether this node is a candidate, and whether it is the first: the one with the longest log, and of
+// those the one with the lowest id. The others would not elect a shorter log.
 func (s *Succession) canvass(ctx context.Context, leader Leader) (candidate, first bool) {
 	self, voters := s.Contact.Self, votersOf(s.Contact.Raft)
-	if s.Reach(leader).CutOff && slices.ContainsFunc(voters, func(v raft.Server) bool { return v.ID == self }) {
+	if mine := s.Reach(leader); mine.CutOff && slices.ContainsFunc(voters, func(v raft.Server) bool { return v.ID == self }) {
 		cutOff := 1
 		first = true
 		for i, r := range s.ask(ctx, voters, leader) {
 			if r.CutOff {
 				cutOff++
 			}
-			first = first && !(r.Candidate && voters[i].ID < self)
+			before := r.LastIndex > mine.LastIndex || r.LastIndex == mine.LastIndex && voters[i].ID < self
+			first = first && !(r.Candidate && before)
 		}
 		candidate = cutOff > len(voters)/2
 	}

@@ -37,7 +37,8 @@ func NewClient(dial func(context.Context, raft.ServerAddress) (net.Conn, error),
 }
 
 type node struct {
-	mu   sync.Mutex // locked during dialling
+	// busy is the lock of conn, and is held during dialling. It is a channel, so that a call can stop waiting for it.
+	busy chan struct{}
 	conn *conn
 }
 
@@ -124,13 +125,17 @@ func (c *Client) connect(ctx context.Context, addr raft.ServerAddress) (*conn, e
 	}
 	n := c.byAddr[addr]
 	if n == nil {
-		n = &node{}
+		n = &node{busy: make(chan struct{}, 1)}
 		c.byAddr[addr] = n
 	}
 	c.mu.Unlock()
 
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	select {
+	case n.busy <- struct{}{}:
+		defer func() { <-n.busy }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	if have := n.conn; have != nil {
 		if !have.ended.Load() {
 			return have, nil
@@ -187,8 +192,8 @@ func (c *Client) Drop(addr raft.ServerAddress) {
 	if n == nil {
 		return
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.busy <- struct{}{}
+	defer func() { <-n.busy }()
 	if n.conn != nil {
 		n.conn.client.Close()
 		n.conn = nil

@@ -17,6 +17,18 @@ import (
 // Open implements raft.SnapshotStore. The returned snapshot is checked and complete. It has exactly the size in the
 // meta file, because Raft tells the follower this size first.
 func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, content, err := Lazy{s}.Open(id)
+	if marker, ok := content.(*Unexported); ok {
+		return marker.Export()
+	}
+	return meta, content, err
+}
+
+// Lazy is a store that leaves the export of the state to the caller of Open.
+type Lazy struct{ *Store }
+
+// Open is like [Store.Open], but the content of a marker is an [*Unexported].
+func (s Lazy) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	m, err := readMeta(filepath.Join(s.dir, id, "meta"))
 	var f *os.File
@@ -25,7 +37,10 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	s.mu.Unlock()
 	if err == nil && m.Kind == Marker {
-		return s.openExport(m)
+		if s.export.Load() == nil {
+			return nil, nil, errNoExport
+		}
+		return m.raftMeta(), &Unexported{s.Store, m}, nil
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("open snapshot %s: %w", id, err)
@@ -63,13 +78,22 @@ func (s *Store) ExportWith(export func(context.Context, io.Writer) (index uint64
 	s.export.Store(&export)
 }
 
-// openExport exports the state to a file without a name, so that nothing remains after a crash.
-func (s *Store) openExport(m *Meta) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	export := s.export.Load()
-	if export == nil {
-		return nil, nil, errNoExport
-	}
-	f, err := os.CreateTemp(s.dir, "tmp-export-*")
+// Unexported stands for the content of a marker.
+type Unexported struct {
+	store  *Store
+	marker *Meta
+}
+
+// Read fails: call [Unexported.Export].
+func (*Unexported) Read([]byte) (int, error) { return 0, errors.New("the state was not exported") }
+
+// Close does nothing.
+func (*Unexported) Close() error { return nil }
+
+// Export exports the state to a file without a name, so that nothing remains after a crash.
+func (u *Unexported) Export() (*raft.SnapshotMeta, io.ReadCloser, error) {
+	m, export := u.marker, u.store.export.Load()
+	f, err := os.CreateTemp(u.store.dir, "tmp-export-*")
 	if err != nil {
 		return nil, nil, fmt.Errorf("export state: %w", err)
 	}

@@ -7,6 +7,7 @@
 //   - Heartbeats change Raft's state only in its main loop ([Heartbeats]).
 //   - A pipeline whose answers nobody reads any more ends.
 //   - Entries that follow a snapshot are accepted ([Matching]).
+//   - A follower that is behind gets long messages ([Filling]).
 //
 // It also sends new entries while the leader still writes them ([Early]).
 package transport

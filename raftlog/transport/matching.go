@@ -59,8 +59,12 @@ func (m *Matching) forward() {
 		select {
 		case rpc := <-m.Full.Consumer():
 			m.Progress.note(rpc.Command)
-			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-				rpc.Command = m.match(whole(a))
+			switch c := rpc.Command.(type) {
+			case *raft.AppendEntriesRequest:
+				rpc.Command = m.match(whole(c))
+			case *raft.InstallSnapshotRequest:
+				m.install(rpc)
+				continue
 			}
 			if !m.pass(rpc) {
 				return
@@ -68,6 +72,19 @@ func (m *Matching) forward() {
 		case <-m.stopped:
 			return
 		}
+	}
+}
+
+// install gives a snapshot to Raft, and waits for the answer. Raft takes no other message meanwhile.
+func (m *Matching) install(rpc raft.RPC) {
+	m.Progress.installing.Store(true)
+	defer m.Progress.installing.Store(false)
+	answer := make(chan raft.RPCResponse, 1)
+	m.pass(raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: answer})
+	select {
+	case a := <-answer:
+		rpc.Respond(a.Response, a.Error)
+	case <-m.stopped:
 	}
 }
 

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,6 +14,8 @@ type Progress struct {
 	mu        sync.Mutex
 	committed uint64
 	at        time.Time // of the last message about the log. Zero: there was none, or a snapshot came after it
+
+	installing atomic.Bool // Raft receives or restores a snapshot
 }
 
 // note looks at a message from another node.
@@ -40,8 +43,14 @@ const followWithin = 5 * time.Second
 
 // Following reports whether the leader sends its log. It does not while it prepares or sends a snapshot, although its
 // heartbeats continue.
-func (p *Progress) Following() bool {
+func (p *Progress) Following() bool { return p.HeardSince(time.Now().Add(-followWithin)) }
+
+// Starved reports whether the leader sends neither its log nor a snapshot.
+func (p *Progress) Starved() bool { return !p.Following() && !p.installing.Load() }
+
+// HeardSince reports whether a message about the log has come at that time or later.
+func (p *Progress) HeardSince(t time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.at.IsZero() && time.Since(p.at) < followWithin
+	return !p.at.Before(t)
 }

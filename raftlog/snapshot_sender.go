@@ -1,0 +1,54 @@
+package raftlog
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/raftlog/peer"
+	"github.com/runlog/runlog/raftlog/snapshot"
+	"github.com/runlog/runlog/raftlog/transport"
+)
+
+// snapshotSender is a transport that exports the state only for a member that answers. Raft opens a snapshot before it
+// dials, and tries again every ten seconds while the member is down.
+type snapshotSender struct {
+	transport.Full
+	questions *peer.Client
+	exports   *atomic.Int32 // how many are running
+}
+
+// probeBytes is more than one packet of any network. So a member that loses large packets does not answer the probe.
+const probeBytes = 64 << 10
+
+// InstallSnapshot implements raft.Transport.
+func (s snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if marker, ok := data.(*snapshot.Unexported); ok {
+		if err := s.probe(target); err != nil {
+			return fmt.Errorf("the member does not answer a message of %d KiB: %w", probeBytes>>10, err)
+		}
+		s.exports.Add(1)
+		meta, state, err := marker.Export()
+		s.exports.Add(-1)
+		if err != nil {
+			return err
+		}
+		defer state.Close()
+		args.Size, data = meta.Size, state
+	}
+	return s.Full.InstallSnapshot(id, target, args, resp, data)
+}
+
+// probe asks a member for its status. Nodes of all versions answer, and ignore the padding.
+func (s snapshotSender) probe(target raft.ServerAddress) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*statusTimeout)
+	defer cancel()
+	question := struct {
+		Unused  bool // gob needs one field that Empty has, too
+		Padding []byte
+	}{Padding: make([]byte, probeBytes)}
+	return s.questions.Ask(ctx, target, "Status", &question, new(Status))
+}

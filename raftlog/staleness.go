@@ -1,0 +1,57 @@
+package raftlog
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/runlog/runlog/raftlog/transport"
+)
+
+const (
+	// staleAfter is the least time after which a node is stale. It is longer if the timeouts of Raft are.
+	staleAfter = 10 * time.Second
+	// staleLooks is how often a node looks at itself in that time. It counts looks and not time. So after a pause of its
+	// process, it first has time to catch up.
+	staleLooks = 20
+)
+
+// staleness finds out whether the state has all that was committed at any of the last looks.
+type staleness struct {
+	after    time.Duration
+	status   func() Status
+	matching *transport.Matching // nil: the node cannot know whether it gets the log
+	logger   *slog.Logger
+
+	stale atomic.Bool
+}
+
+// run looks until ctx ends.
+func (s *staleness) run(ctx context.Context) {
+	var commits [staleLooks]uint64
+	looks, last := 0, time.Now()
+	every(ctx, s.after/staleLooks, func() {
+		status := s.status()
+		commits[looks%staleLooks], last = s.committed(status, last), time.Now()
+		looks++
+		stale, applied := looks >= staleLooks, status.Applied
+		for _, commit := range commits {
+			stale = stale && (commit == 0 || commit > applied)
+		}
+		switch was := s.stale.Swap(stale); {
+		case stale && !was:
+			s.logger.Warn("this node is not up to date: it sends its live readers to other nodes", "applied", applied)
+		case was && !stale:
+			s.logger.Info("this node is up to date again", "applied", applied)
+		}
+	})
+}
+
+// committed returns the leader's commit index, if this node has learned it since a time. Otherwise it returns 0.
+func (s *staleness) committed(status Status, since time.Time) uint64 {
+	if status.Role == RoleLeader || s.matching == nil || s.matching.Progress.HeardSince(since) {
+		return status.Commit
+	}
+	return 0
+}

@@ -1,0 +1,42 @@
+package transport
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// evenLog has entries of one size. Those after 10,000 have term 2.
+type evenLog struct {
+	data  []byte
+	reads int
+}
+
+func (l *evenLog) GetLog(index uint64, entry *raft.Log) error {
+	l.reads++
+	*entry = raft.Log{Index: index, Term: 1 + index/10_001, Data: l.data}
+	return nil
+}
+
+func TestFilling(t *testing.T) {
+	for name, c := range map[string]struct {
+		size             int
+		after, committed uint64
+		want             int
+	}{
+		"small entries":          {size: 10, committed: 9000, want: filledEntries},
+		"large entries":          {size: 1 << 20, committed: 9000, want: 4},
+		"the largest entries":    {size: 16 << 20, committed: 9000, want: 1},
+		"only committed entries": {size: 10, after: 5, committed: 100, want: 95},
+		"no later term":          {size: 10, after: 9990, committed: 11_000, want: 10},
+	} {
+		log := &evenLog{data: make([]byte, c.size)}
+		args := &raft.AppendEntriesRequest{
+			Term: 1, PrevLogEntry: c.after, LeaderCommitIndex: c.committed, Entries: []*raft.Log{{Index: c.after + 1, Data: log.data}},
+		}
+		Filling{Log: log}.fill(args)
+		if n := len(args.Entries); n != c.want || log.reads > n || args.Entries[n-1].Index != lastIndex(args) {
+			t.Errorf("%s: %d entries after %d reads, want %d", name, n, log.reads, c.want)
+		}
+	}
+}
