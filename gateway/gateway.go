@@ -26,6 +26,7 @@ type Gateway struct {
 	plain      http.Handler // Gin
 	compressed http.Handler // Gin behind gzip and zstd
 
+	live     *flow.Live
 	draining chan struct{} // closed by Drain
 	drain    sync.Once
 }
@@ -40,14 +41,14 @@ func New(cfg Config) (*Gateway, error) {
 	if g.metrics, err = newMetrics(cfg.Registry); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	live, err := flow.New(flow.Config{
+	g.live, err = flow.New(flow.Config{
 		MaxTails: cfg.MaxTails, Heartbeat: cfg.Heartbeat, FlushTimeout: cfg.FlushTimeout,
 		Drain: g.draining, Logger: cfg.Logger, Registry: cfg.Registry,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	if g.resources, err = resources(&cfg, g.metrics, live); err != nil {
+	if g.resources, err = resources(&cfg, g.metrics, g.live); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
 	engine, err := g.newEngine()
@@ -76,6 +77,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (g *Gateway) Drain() {
 	g.drain.Do(func() { close(g.draining) })
 }
+
+// DismissReadersWhile sends live readers and long polls to other nodes whenever this one is stale. It returns after Drain.
+func (g *Gateway) DismissReadersWhile(stale func() bool) { g.live.DismissWhile(stale) }
 
 // newEngine returns Gin with every route.
 func (g *Gateway) newEngine() (*gin.Engine, error) {

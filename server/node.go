@@ -38,7 +38,7 @@ type Node struct {
 	fatal    chan error      // gets an error when the node must stop at once
 	broken   chan error      // gets the error of a port that no longer serves
 
-	serving    sync.WaitGroup // waits for the ports
+	serving    sync.WaitGroup // waits for the ports and the gateway
 	delivering sync.WaitGroup // waits for the delivery of webhooks
 }
 
@@ -183,6 +183,8 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	if n.gateway, err = gateway.New(api); err != nil {
 		return nil, err
 	}
+	stale := func() bool { return n.raft.Status().Stale }
+	n.serving.Go(func() { n.gateway.DismissReadersWhile(stale) })
 	n.webhooks = streams.NewWebhooks(api.Subscriptions, n.raft, api.WebhookTargets, c.log)
 	if n.tracer == nil {
 		return n.gateway, nil

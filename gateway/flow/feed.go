@@ -51,7 +51,7 @@ const beginAgain = time.Second
 // that the reader has to wait, so there the request fails. Begin reports whether the reader should be served.
 func (f *Feed) Begin(ctx context.Context, find func() error) (bool, error) {
 	for {
-		changed := f.Watch.C()
+		changed, dismissed := f.Watch.C(), f.Live.dismissal.C()
 		err := find()
 		if err == nil || !f.SSE || response.ProblemOf(err).Code != response.CodeUnavailable {
 			return err == nil, err
@@ -66,6 +66,8 @@ func (f *Feed) Begin(ctx context.Context, find func() error) (bool, error) {
 		select {
 		case <-changed:
 		case <-retry.C:
+		case <-dismissed:
+			return false, err
 		case <-f.Live.Drain:
 		case <-ctx.Done():
 		}

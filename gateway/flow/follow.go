@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/detour"
 )
 
 // Next says how a live answer continues after a step.
@@ -29,7 +32,8 @@ type Follower struct {
 }
 
 // Follow calls step, and calls it again after each change. It ends when step returns [End] or an error, when
-// the time is over, and when ctx is done. When the node drains, it calls step a last time.
+// the time is over, and when ctx is done. When the node drains, it calls step a last time. When the node
+// dismisses its readers, a wait fails with [response.ErrUnavailable].
 func (f *Follower) Follow(ctx context.Context, step func() (Next, error)) error {
 	f.done = ctx.Done()
 	for {
@@ -97,6 +101,8 @@ func (f *Follower) await(ctx context.Context, changed <-chan struct{}, beat <-ch
 		return byBeat, nil
 	case <-f.Live.Drain:
 		return byChange, nil
+	case <-f.Live.dismissal.C():
+		return byChange, response.ErrUnavailable
 	case <-f.done:
 		return byChange, context.Cause(ctx)
 	}
@@ -112,6 +118,9 @@ func (l *Live) Poll(c *gin.Context, watch Watch, wait time.Duration, step func()
 	defer l.Leave(c.Request.Context())
 	if err := LiftDeadlines(c); err != nil {
 		return err
+	}
+	if patience, ok := detour.Patience(c.Request.Context()); ok {
+		wait = min(wait, patience) // a poll that comes from another node has only the rest of its time
 	}
 	limit := time.NewTimer(wait)
 	defer limit.Stop()

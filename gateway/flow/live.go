@@ -24,6 +24,7 @@ type Live struct {
 
 	tails        *Slots // one for each tail and each long poll
 	large        largeEvents
+	dismissal    dismissal
 	flushTimeout time.Duration // how long a reader may take to accept one write
 	logger       *slog.Logger
 }
@@ -41,10 +42,12 @@ type Config struct {
 // New returns what a node's live answers share.
 func New(cfg Config) (*Live, error) {
 	m, err := newMetrics(cfg.Registry)
-	return &Live{
+	l := &Live{
 		Drain: cfg.Drain, Heartbeat: cfg.Heartbeat, Pieces: NewBudget(piecesBytes), Metrics: m,
 		tails: NewSlots(cfg.MaxTails), large: largeEvents{events: map[string]*largeEvent{}}, flushTimeout: cfg.FlushTimeout, logger: cfg.Logger,
-	}, err
+	}
+	l.dismissal.reset()
+	return l, err
 }
 
 // piecesBytes is the memory for the parts that all tails are writing.

@@ -11,8 +11,8 @@ import (
 )
 
 // LimitDetours follows the header "Prefer: wait=N" (RFC 7240), with which a client says that it waits N seconds for an
-// answer. A wait for the archive then ends a little earlier, so that the client learns the cause. As the RFC requires,
-// a preference that is not understood is ignored.
+// answer. A wait for the archive then ends a little earlier, so that the client learns the cause. So does a long poll.
+// As the RFC requires, a preference that is not understood is ignored.
 func LimitDetours(c *gin.Context) {
 	for _, header := range c.Request.Header["Prefer"] {
 		for preference := range strings.SplitSeq(header, ",") {

@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/response"
 )
 
 // readQuery holds the parameters of a GET.
@@ -60,6 +61,10 @@ func (api *API) get(c *gin.Context, s stream) error {
 	}
 	ctx := c.Request.Context()
 	if err := api.replica.Freshen(ctx); err != nil {
+		if q.live == liveSSE && response.ProblemOf(err).Code == response.CodeUnavailable {
+			// An EventSource stops for good at a 503. After an empty answer, it asks again.
+			return (&flow.Feed{Writer: api.reads.live.Writer(c), SSE: true}).Open()
+		}
 		return err
 	}
 	v, err := s.head(ctx)

@@ -129,7 +129,12 @@ func (f *changeFeed) run(ctx context.Context) error {
 	if err := f.Open(); err != nil {
 		return err
 	}
-	return f.Pump(ctx, f.follow, func() (flow.Next, error) { return f.send(ctx) })
+	err = f.Pump(ctx, f.follow, func() (flow.Next, error) { return f.send(ctx) })
+	if errors.Is(err, response.ErrUnavailable) && f.SSE && f.tail && f.sent == 0 && f.next > 0 {
+		// Without an id, an EventSource would begin at the tail of the next node, and miss what this one lacks.
+		return f.Send(append(sse.AppendNumberID(nil, uint64(f.next-1)), '\n'))
+	}
+	return err
 }
 
 // send writes the next changes.
