@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -19,7 +20,8 @@ type Fabric struct {
 	mu    sync.Mutex
 	nodes map[raft.ServerAddress]*pipes.Listener
 	cut   map[link]bool
-	conns map[link][]net.Conn // one end of each connection since the link was last cut
+	conns map[link][]*lossyConn // one end of each connection since the link was last cut
+	loses atomic.Value          // see Lose
 }
 
 // link is a pair of nodes, in the order of their addresses.
@@ -29,7 +31,7 @@ func between(a, b raft.ServerAddress) link { return link{min(a, b), max(a, b)} }
 
 // New returns a fabric without nodes. All links work.
 func New() *Fabric {
-	return &Fabric{nodes: map[raft.ServerAddress]*pipes.Listener{}, cut: map[link]bool{}, conns: map[link][]net.Conn{}}
+	return &Fabric{nodes: map[raft.ServerAddress]*pipes.Listener{}, cut: map[link]bool{}, conns: map[link][]*lossyConn{}}
 }
 
 // Join adds a node, and returns its network. It replaces an earlier node with the same address.
@@ -61,10 +63,15 @@ func (f *Fabric) connect(ctx context.Context, from, to raft.ServerAddress) (net.
 	if l == nil || cut {
 		return nil, errNoRoute
 	}
-	conn, err := l.Dial(ctx)
+	if f.lost(Packet{From: from, To: to, Dialer: from}) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	pipe, err := l.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
+	conn := &lossyConn{Conn: pipe, fabric: f, dialer: from, other: to}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.cut[over] { // it was cut meanwhile

@@ -15,6 +15,7 @@ func furnish() error        { return errLinux }
 type cut struct {
 	from, to netip.Addr
 	oneIn    uint32
+	above    uint16 // only packets with more bytes are dropped
 }
 
 func sever(...cut) error { return errLinux }

@@ -31,19 +31,19 @@ var nemeses = []nemesis{
 	{name: "one-way partition", wire: true, begin: func(c *cluster) func() {
 		n := c.victim()
 		in := c.rnd.IntN(2) == 0
-		return c.sever(1, func(from, to *member) bool { return in && to == n || !in && from == n })
+		return c.sever(cut{oneIn: 1}, func(from, to *member) bool { return in && to == n || !in && from == n })
 	}},
 	{name: "two-way partition", wire: true, begin: func(c *cluster) func() {
 		n := c.victim()
-		return c.sever(1, func(from, to *member) bool { return from == n || to == n })
+		return c.sever(cut{oneIn: 1}, func(from, to *member) bool { return from == n || to == n })
 	}},
 	{name: "bridge", wire: true, begin: func(c *cluster) func() {
 		n := c.victim() // the node that reaches both others, which cannot reach each other
-		return c.sever(1, func(from, to *member) bool { return from != n && to != n })
+		return c.sever(cut{oneIn: 1}, func(from, to *member) bool { return from != n && to != n })
 	}},
 	{name: "slow links", wire: true, begin: func(c *cluster) func() {
 		n := c.victim() // TCP sends a lost packet again after 200 ms, then after twice that time, and so on
-		return c.sever(4, func(from, to *member) bool { return from == n || to == n })
+		return c.sever(cut{oneIn: 4}, func(from, to *member) bool { return from == n || to == n })
 	}},
 	{name: "rolling restart", begin: rollingRestart},
 	{name: "clock step", begin: clockStep},
@@ -93,14 +93,15 @@ func pause(c *cluster) func() {
 	return func() { n.Signal(syscall.SIGCONT) }
 }
 
-// sever drops one of oneIn packets between some nodes.
-func (c *cluster) sever(oneIn uint32, between func(from, to *member) bool) func() {
+// sever cuts the links between some nodes.
+func (c *cluster) sever(how cut, between func(from, to *member) bool) func() {
 	c.t.Helper()
 	var cuts []cut
 	for _, from := range c.nodes {
 		for _, to := range c.nodes {
 			if from != to && between(from, to) {
-				cuts = append(cuts, cut{from.ip, to.ip, oneIn})
+				how.from, how.to = from.ip, to.ip
+				cuts = append(cuts, how)
 			}
 		}
 	}

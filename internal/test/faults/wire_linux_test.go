@@ -14,6 +14,7 @@ import (
 type cut struct {
 	from, to netip.Addr
 	oneIn    uint32
+	above    uint16 // only packets with more bytes are dropped
 }
 
 // sever replaces all cuts with these. Without arguments it repairs the network.
@@ -34,6 +35,8 @@ func sever(cuts ...cut) error {
 			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: from[:]},
 			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: 16, Len: 4}, // destination
 			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: to[:]},
+			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: 2, Len: 2}, // length
+			&expr.Cmp{Op: expr.CmpOpGt, Register: 1, Data: binaryutil.BigEndian.PutUint16(cut.above)},
 			&expr.Numgen{Register: 1, Modulus: cut.oneIn, Type: 1}, // NFT_NG_RANDOM
 			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binaryutil.NativeEndian.PutUint32(0)},
 			&expr.Verdict{Kind: expr.VerdictDrop},

@@ -32,6 +32,12 @@ var switches = []struct{ file, was, is string }{
 	{"fsm/internal/rules/run_retention.go", "if tx.level < event.LevelEndings {", `if tx.level < event.LevelEndings || off("retention keeps evidence") {`},
 	{"fsm/internal/rules/run_patch.go", "tx.announce(event.ChangeUpdated, r)", `if !off("a patch is a change") { tx.announce(event.ChangeUpdated, r) }`},
 	{"lease/lessor.go", "if sound && elapsed > 0 {", `if (sound || off("lessor ignores gaps")) && elapsed > 0 {`},
+	{"gateway/flow/dismissal.go", "if stale() {", `if stale() && !off("a stale node dismisses readers") {`},
+	{"raftlog/snapshot_sender.go", "s.probe(target); err != nil {", `s.probe(target); err != nil && !off("an export needs an answer") {`},
+	{"raftlog/transport/filling.go", "if len(args.Entries) == 0 {", `if len(args.Entries) == 0 || off("long messages") {`},
+	{"raftlog/failover/succession.go", "starved := s.Starved != nil", `starved := !off("starved followers elect") && s.Starved != nil`},
+	{"raftlog/failover/succession.go", "!status.Exporting", `(!status.Exporting || off("an export causes no election"))`},
+	{"raftlog/transport/progress.go", "!p.installing.Load()", `(!p.installing.Load() || off("a restore causes no election"))`},
 }
 
 // mutations name the test that must fail without a mechanism. With nodes and real clients, other things can fail too. So
@@ -43,6 +49,12 @@ var mutations = []struct{ mechanism, pkg, test, says string }{
 	{"fence", "proptest/sim", "TestSimulation", "a replaced host writes nothing"},
 	{"transcripts keep earlier epochs", "proptest", "TestTakeoverAtAnyOffset", "serves another transcript"},
 	{"transcripts keep earlier epochs", "proptest", "TestTakeoverUnseen", "serves another transcript"},
+	{"a stale node dismisses readers", "internal/test/lasting", "TestSickFollower", "is more than 35 s behind"},
+	{"an export needs an answer", "internal/test/lasting", "TestSickFollower", "work grows with the state"},
+	{"long messages", "internal/test/lasting", "TestSickFollower", "work grows with time"},
+	{"starved followers elect", "internal/test/lasting", "TestSickLeader", "there were no appends"},
+	{"an export causes no election", "raftlog", "TestLeaderStaysDuringASnapshot", "want term"},
+	{"a restore causes no election", "raftlog", "TestLeaderStaysDuringASnapshot", "want term"},
 	{"duplicate check", "proptest", "TestMachineAgreesWithModel", ""},
 	{"expiry checks the tail", "proptest", "TestMachineAgreesWithModel", ""},
 	{"expiry checks the epoch", "proptest", "TestMachineAgreesWithModel", ""},

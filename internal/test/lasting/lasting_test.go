@@ -1,0 +1,201 @@
+package lasting
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/fabric"
+	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/server"
+)
+
+// ward is a cluster in which one node can get sick.
+type ward struct {
+	*testcluster.Cluster
+	disks   [3]disk
+	exports atomic.Int64 // of all nodes
+}
+
+// disk is a log store that can be slow.
+type disk struct {
+	raft.LogStore
+	slow atomic.Bool
+}
+
+func (d *disk) StoreLogs(logs []*raft.Log) error {
+	if d.slow.Load() {
+		time.Sleep(500 * time.Millisecond)
+	}
+	return d.LogStore.StoreLogs(logs)
+}
+
+func (d *disk) IsMonotonic() bool { return true }
+
+type countedState struct {
+	raftlog.State
+	exports *atomic.Int64
+}
+
+func (s countedState) Export(ctx context.Context, w io.Writer) (uint64, error) {
+	s.exports.Add(1)
+	return s.State.Export(ctx, w)
+}
+
+func inWard(t *testing.T, test func(*testing.T, *ward)) {
+	w := new(ward)
+	observe := func(i int, node *server.Config) {
+		testcluster.Log(func(cfg *raftlog.Config) {
+			cfg.SnapshotBytes, cfg.TrailingBytes = 100<<10, 1
+			cfg.State = countedState{cfg.State, &w.exports}
+			cfg.WrapLogStore = func(inner raft.LogStore) raft.LogStore {
+				w.disks[i].LogStore = inner
+				return &w.disks[i]
+			}
+		})(i, node)
+	}
+	testcluster.Run(t, func(t *testing.T, c *testcluster.Cluster) {
+		w.Cluster = c
+		test(t, w)
+	}, observe)
+}
+
+// users starts users who begin at node i.
+func (w *ward) users(t *testing.T, i int, pause time.Duration) *Users {
+	web := func() *http.Client { return &http.Client{Transport: w.Transport()} }
+	return Start(t, Config{Servers: slices.Concat(w.URLs()[i:], w.URLs()[:i]), Web: web, Pause: pause})
+}
+
+// kept returns how many entries the log of node i has.
+func (w *ward) kept(t *testing.T, i int) uint64 {
+	first, err := w.disks[i].FirstIndex()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return w.Node(i).Status().LastIndex - first
+}
+
+// A fault begins on node i, and returns a function that ends it.
+type fault func(w *ward, i int) (heal func())
+
+// losing drops some of the packets from and to the sick node.
+func losing(which func(p fabric.Packet, sick raft.ServerAddress) bool) fault {
+	return func(w *ward, i int) func() {
+		sick := raft.ServerAddress(fmt.Sprint("n", i+1))
+		w.Fabric.Lose(func(p fabric.Packet) bool { return (p.From == sick || p.To == sick) && which(p, sick) })
+		return func() { w.Fabric.Lose(nil) }
+	}
+}
+
+const mtu = 1400
+
+var faults = map[string]fault{
+	"down": func(w *ward, i int) func() {
+		w.Stop(i)
+		return func() { w.Open(i) }
+	},
+	"cut off":           losing(func(fabric.Packet, raft.ServerAddress) bool { return true }),
+	"cannot call":       losing(func(p fabric.Packet, sick raft.ServerAddress) bool { return p.Dialer == sick }),
+	"cannot be called":  losing(func(p fabric.Packet, sick raft.ServerAddress) bool { return p.Dialer != sick }),
+	"large packets":     losing(func(p fabric.Packet, _ raft.ServerAddress) bool { return p.Bytes > mtu }),
+	"large packets out": losing(func(p fabric.Packet, sick raft.ServerAddress) bool { return p.Bytes > mtu && p.From == sick }),
+	"large packets in":  losing(func(p fabric.Packet, sick raft.ServerAddress) bool { return p.Bytes > mtu && p.To == sick }),
+	"slow disk": func(w *ward, i int) func() {
+		w.disks[i].slow.Store(true)
+		return func() { w.disks[i].slow.Store(false) }
+	},
+}
+
+func TestSickLeader(t *testing.T)   { testFaults(t, (*ward).Leader) }
+func TestSickFollower(t *testing.T) { testFaults(t, (*ward).Follower) }
+
+func testFaults(t *testing.T, choose func(*ward) int) {
+	for name, begin := range faults {
+		t.Run(name, func(t *testing.T) {
+			inWard(t, func(t *testing.T, w *ward) {
+				sick, pause := choose(w), 200*time.Millisecond
+				if name == "slow disk" {
+					pause = 20 * time.Millisecond // more entries for each sync than Raft puts into a message
+				}
+				users := w.users(t, sick, pause)
+				heal := begin(w, sick)
+				users.RequireService(75 * time.Second)
+				if n := w.exports.Load(); n > 0 {
+					t.Errorf("work grows with the state: it was exported %d times", n)
+				}
+				if kept := w.kept(t, w.Leader()); kept > 400 {
+					t.Errorf("work grows with time: the leader keeps %d entries", kept)
+				}
+				heal()
+				w.Settle()
+				users.Stop()
+				w.RequireSameState()
+				await.Until(t, "the node is ready", func() bool { return w.Send(sick, "GET", "/readyz", "").Status == 200 })
+			})
+		})
+	}
+}
+
+// requestsDuring returns how many requests each reader sends while f runs.
+func (u *Users) requestsDuring(f func()) map[string]int64 {
+	for _, r := range u.readers {
+		r.requests.Store(0)
+	}
+	f()
+	sent := map[string]int64{}
+	for _, r := range u.readers {
+		sent[r.name] = r.requests.Load()
+	}
+	return sent
+}
+
+func TestElectionDisconnectsNobody(t *testing.T) {
+	inWard(t, func(t *testing.T, w *ward) {
+		sent := w.users(t, w.Follower(), time.Second).requestsDuring(func() {
+			faults["cut off"](w, w.Leader())
+			await.Pass(30 * time.Second)
+		})
+		for _, name := range []string{"a tail", "a thread's tail", "a reader of changes", "an EventSource", "a Durable Stream"} {
+			if sent[name] > 0 {
+				t.Errorf("%s has connected again", name)
+			}
+		}
+	})
+}
+
+// Without any leader, readers neither spin nor give up, and a new one gets the stored events.
+func TestNoLeader(t *testing.T) {
+	for _, name := range []string{"down", "cut off"} {
+		t.Run(name, func(t *testing.T) {
+			inWard(t, func(t *testing.T, w *ward) {
+				const seconds = 120
+				users := w.users(t, 0, time.Second)
+				first, second := faults["down"](w, 1), faults[name](w, 2)
+				for name, sent := range users.requestsDuring(func() { await.Pass(seconds * time.Second) }) {
+					if sent > 3*seconds {
+						t.Errorf("%s has sent %d requests in %d s", name, sent, seconds)
+					}
+				}
+				for range 30 {
+					late := &reader{transport: w.HTTP.Transport}
+					if users.request(late, w.URLs()[0]+"/v1/runs/awaited/events?waitMs=1000", pages); late.seen.Load() != 1 {
+						t.Error("a stored event cannot be read")
+					}
+					await.Pass(400 * time.Millisecond)
+				}
+				first()
+				second()
+				users.RequireService(40 * time.Second)
+			})
+		})
+	}
+}
