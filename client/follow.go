@@ -38,11 +38,13 @@ func (f *follower) follow(ctx context.Context) error {
 	at := f.s.current.Load()
 	answered := time.Now()
 	var cause error // of the failures since a server has answered
+	untried := 0    // after an answer, each server gets an attempt. The one that has answered may be the only one left
 	var foreigners pages
 	for failures := 0; ; {
 		began, from := time.Now(), f.place()
 		how, alive, err := f.connect(ctx, at)
 		cause = clearest(cause, err)
+		untried--
 		switch {
 		case how != endLost:
 			return nil
@@ -51,8 +53,8 @@ func (f *follower) follow(ctx context.Context) error {
 		case errors.As(err, new(finalError)), f.s.lost(failures, err), foreigners.final(f.s, err, false, 0):
 			return err
 		case alive:
-			answered, cause = time.Now(), nil
-		case time.Since(answered) > f.s.retry:
+			answered, cause, untried = time.Now(), nil, len(f.s.all)
+		case untried <= 0 && time.Since(answered) > f.s.retry:
 			return fmt.Errorf("%w: %w", ErrUnavailable, cause)
 		}
 		f.s.log.DebugContext(ctx, "stream reconnects", "at", f.place(), "server", f.s.all[at].Host, "error", err)

@@ -40,7 +40,7 @@ const (
 )
 
 // Result waits for the end of a run, and returns the result in its RUN_FINISHED. That is nil if the host has stored
-// none. If the run does not complete, the error is a [*NotCompleted].
+// none. If the run does not complete, the error is a [*NotCompleted]. If no node answers, it is [ErrUnavailable].
 func (c *Client) Result(ctx context.Context, id event.RunID) (json.RawMessage, error) {
 	query := url.Values{"waitMs": {strconv.FormatInt(resultWait.Milliseconds(), 10)}}
 	for {
@@ -49,6 +49,8 @@ func (c *Client) Result(ctx context.Context, id event.RunID) (json.RawMessage, e
 		a, err := c.do(ctx, &call{method: http.MethodGet, path: runPath(id, ""), query: query, repeatable: true, heldUntil: began.Add(resultWait), watches: true})
 		if err == nil {
 			err = decode(a, &run)
+		} else if isDismissal(err) {
+			err = context.Cause(ctx) // poll again, because that node may be the only one left
 		}
 		if err == nil && !run.Ended {
 			err = sleep.For(ctx, resultPause-time.Since(began))

@@ -146,7 +146,9 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 			return nil, f.err
 		}
 		maybe = maybe || f.ambiguous
-		cause = clearest(cause, f.err)
+		if !r.watches || !isDismissal(cause) {
+			cause = clearest(cause, f.err)
+		}
 		if f.ambiguous && !r.repeatable {
 			return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, cause)
 		}
@@ -155,6 +157,12 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 			return nil, fmt.Errorf("%w: %w", gaveUp(r, maybe), cause)
 		}
 	}
+}
+
+// isDismissal reports whether a living node has sent a poll away, for example because it is not up to date.
+func isDismissal(err error) bool {
+	p, ok := errors.AsType[*Problem](err)
+	return ok && p.Code == "unavailable"
 }
 
 // lost reports whether attempt n shows that no server can read a run. If its pack in the archive is damaged, another

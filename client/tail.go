@@ -20,7 +20,7 @@ import (
 //
 //   - when ctx is done: the error of ctx;
 //   - when the run does not exist, or from is beyond the tail;
-//   - when no server has answered for Config.RetryFor: [ErrUnavailable].
+//   - when no server has answered for Config.RetryFor: [ErrUnavailable]. After a lost connection, it tries each server first.
 //
 // After an error, a new Tail can continue at the offset after the last record. The Epoch and Time of the
 // records are zero, because the stream does not contain them. [Client.Events] returns them.

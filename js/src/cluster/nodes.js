@@ -175,7 +175,7 @@ export class Nodes {
       isUnknown ||= mayBeCarriedOut(failure);
       const rejection = pages && pages.count >= this.#urls.length && this.#judge(failure, Date.now() - pages.since, body?.length ?? 0, polls);
       if (rejection) return settle(rejection, isUnknown, lookUp);
-      this.#leave(at);
+      this.next(at);
       failures++;
       const wait = this.#backoff(failures, waitMs);
       const wasShort = attempt.late && short-- > 0;
@@ -271,13 +271,8 @@ export class Nodes {
     for (const attempt of this.#attempts) if (attempt.at === at && which(attempt)) attempt.abort(silent);
   }
 
-  /** next makes the following requests go to another node. */
-  next() {
-    this.#leave(this.#at);
-  }
-
-  /** @param {number} at */
-  #leave(at) {
+  /** next makes the following requests go to another node, unless they have left this one already. */
+  next(at = this.#at) {
     if (this.#at === at) this.#at = (at + 1) % this.#urls.length;
   }
 

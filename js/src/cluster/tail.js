@@ -81,7 +81,7 @@ async function* connections(nodes, path, live, signal) {
       await untilNextPoll(signal);
       continue;
     }
-    nodes.next();
+    nodes.next(stream.attempt.at);
     await pause(Math.min(2000, 20 * 2 ** idle) * (0.5 + Math.random() / 2), signal);
   }
 }
