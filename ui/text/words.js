@@ -63,8 +63,8 @@ export const count = (n, thing, things = thing + "s") => `${number(n)} ${n === 1
 /** @param {string} status */
 export const pill = (status) => html`<span class="pill" data-status=${status}>${status}</span>`;
 
-/** The number of an epoch, in the colour that the timeline gives it. @param {number} epoch */
-export const epochMark = (epoch) => html`<span class="epoch" data-colour=${epochColour(epoch)} title="epoch ${epoch}">${epoch}</span>`;
+/** The number of an epoch, in the colour that the timeline gives it. Only the last nine digits count leases. @param {number} epoch */
+export const epochMark = (epoch) => html`<span class="epoch" data-colour=${epochColour(epoch)} title="epoch ${epoch}">${epoch % 1e9}</span>`;
 
 /** There are five colours for epochs. @param {number} epoch */
 export const epochColour = (epoch) => (epoch + 4) % 5;
