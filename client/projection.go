@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/runlog/runlog/client/internal/edited"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/rawjson"
 )
@@ -19,6 +21,7 @@ type Transcript struct {
 }
 
 // Message is an AG-UI message. It has fields for the most important members, and Raw with the whole message.
+// A changed field does not change Raw, but it is part of the message's JSON.
 type Message struct {
 	ID         string          `json:"id"`
 	Role       string          `json:"role"`
@@ -26,6 +29,8 @@ type Message struct {
 	ToolCalls  []MessageCall   `json:"toolCalls"`
 	ToolCallID string          `json:"toolCallId"` // of role "tool"
 	Raw        json.RawMessage `json:"-"`
+
+	received string // it tells a changed field from a changed Raw
 }
 
 // MessageCall is a tool call as an assistant message carries it.
@@ -37,23 +42,23 @@ type MessageCall struct {
 	} `json:"function"`
 }
 
+// MarshalJSON adds the type that AG-UI requires.
+func (c MessageCall) MarshalJSON() ([]byte, error) {
+	return rawjson.Marshal(map[string]any{"id": c.ID, "type": "function", "function": c.Function})
+}
+
 // UnmarshalJSON keeps the message's own bytes in Raw.
 func (m *Message) UnmarshalJSON(b []byte) error {
 	type plain Message
-	if err := json.Unmarshal(b, (*plain)(m)); err != nil {
-		return err
-	}
-	m.Raw = append(json.RawMessage(nil), b...)
-	return nil
+	*m = Message{Raw: slices.Clone(b), received: string(b)}
+	return json.Unmarshal(b, (*plain)(m))
 }
 
-// MarshalJSON returns the message as it was received.
+// MarshalJSON returns Raw with the changes of the other fields. An unchanged message keeps its bytes, and so do the members
+// that have no field, such as metadata. To drop those, set Raw to nil.
 func (m Message) MarshalJSON() ([]byte, error) {
-	if m.Raw != nil {
-		return m.Raw, nil
-	}
 	type plain Message
-	return rawjson.Marshal(plain(m))
+	return edited.Marshal(plain(m), m.Raw, m.received)
 }
 
 // Text returns the text of the content: a string as it is, or the joined text parts of an array. For other

@@ -31,7 +31,8 @@ type Conversation struct {
 }
 
 // History reads the conversation for the agent that got ctx. It waits while the cluster cannot be reached. The
-// credential needs the verb read on the thread.
+// credential needs the verb read on the thread. For a model, use [Prompt]: these messages can include instructions that a
+// page has sent.
 //
 // If the run with an approval fails, is cancelled or is lost, the user is asked again. If the tool has finished in that
 // run, Messages has its result, whatever the new answer is. So run or deny only the calls that have no result.
@@ -75,7 +76,8 @@ func (c *Conversation) addResult(o *origin) {
 	if result.Metadata != nil {
 		m["metadata"] = result.Metadata
 	}
-	message := client.Message{ID: result.MessageID, Role: "tool", ToolCallID: o.ToolCallID, Content: result.Content, Raw: encode(m).Raw}
+	var message client.Message
+	_ = message.UnmarshalJSON(encode(m).Raw) // its members have the right types
 	for at, m := range slices.Backward(c.Messages) {
 		if slices.ContainsFunc(m.ToolCalls, func(call client.MessageCall) bool { return call.ID == o.ToolCallID }) {
 			for at++; at < len(c.Messages) && c.Messages[at].Role == "tool"; at++ {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 )
 
@@ -22,8 +23,9 @@ const NoRepeat Option = 1
 // only there. Steps that run at the same time need different names. On a new host, fn starts only when the caller has
 // repeated all calls of the earlier hosts; see [ErrDiverged].
 //
-// The result is stored with encoding/json. The caller gets the decoded value, also the first time. A number in an
-// interface is a float64, unless that would change an integer. Then it is an int64, a uint64 or a [json.Number].
+// The result is stored with encoding/json, which drops unexported fields. The caller gets the decoded value, also the
+// first time. A number in an interface is a float64, unless that would change an integer. Then it is an int64, a uint64
+// or a [json.Number].
 //
 // If fn returns an error, that failure is stored and returned as an [*Error]. To try again, use [WithRetry]. If the result or
 // the events cannot be stored, the error matches [ErrResultNotStored]. fn runs in a goroutine of its own, where a panic or a
@@ -62,7 +64,7 @@ func performNext[T any](ctx context.Context, name, callID string, fn func(contex
 
 func perform[T any](ctx context.Context, t task, fn func(context.Context, *Step) (T, error)) (T, error) {
 	return resultOf[T](ctx, t, func(ctx context.Context, t task, begin record) (record, error) {
-		return t.attempts(ctx, begin, encoded(fn))
+		return t.attempts(ctx, begin, encoded(t, fn))
 	})
 }
 
@@ -88,7 +90,7 @@ func resultOf[T any](ctx context.Context, t task, do body) (result T, err error)
 type work func(context.Context, *Step) (json.RawMessage, error)
 
 // encoded returns fn as work. A result that no host could decode is a fault of the step, like an event that is not valid.
-func encoded[T any](fn func(context.Context, *Step) (T, error)) work {
+func encoded[T any](t task, fn func(context.Context, *Step) (T, error)) work {
 	return func(ctx context.Context, s *Step) (json.RawMessage, error) {
 		result, err := fn(ctx, s)
 		if err != nil {
@@ -98,6 +100,7 @@ func encoded[T any](fn func(context.Context, *Step) (T, error)) work {
 		if err != nil {
 			s.add(fmt.Errorf("the result cannot be stored as JSON: %w", err))
 		}
+		checkFields(t, reflect.TypeOf(result), value)
 		return value, nil
 	}
 }

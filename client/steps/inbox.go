@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/internal/edited"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
 )
@@ -19,22 +20,21 @@ type Input struct {
 	Messages []client.Message `json:"messages"`
 	// Raw is the whole input.
 	Raw json.RawMessage `json:"-"`
+
+	received string // it tells a change of Messages from a change of Raw
 }
 
 // UnmarshalJSON keeps the input's own bytes in Raw.
 func (in *Input) UnmarshalJSON(b []byte) error {
 	type plain Input
-	in.Raw = slices.Clone(b)
+	*in = Input{Raw: slices.Clone(b), received: string(b)}
 	return json.Unmarshal(b, (*plain)(in))
 }
 
-// MarshalJSON returns the input as it was received, so that it can be part of a step's result.
+// MarshalJSON returns Raw with the changes of Messages, so that the input can be part of a step's result.
 func (in Input) MarshalJSON() ([]byte, error) {
 	type plain Input
-	if in.Raw == nil {
-		return json.Marshal(plain(in))
-	}
-	return in.Raw, nil
+	return edited.Marshal(plain(in), in.Raw, in.received)
 }
 
 // Inbox is a step that takes the runs that are queued behind this one, and returns their inputs, oldest first. Their new

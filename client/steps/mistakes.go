@@ -1,9 +1,11 @@
 package steps
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -11,12 +13,13 @@ import (
 	"github.com/runlog/runlog/client"
 )
 
-// These mistakes of an agent do harm only after a crash. A refusal would break programs that work, so a host warns of them.
+// These mistakes of an agent do not always do harm. A refusal would break programs that work, so a host warns of them.
 const (
 	sharedName = "runlog: goroutines run steps with the same name at once, so they can get each other's results on a new host. " +
 		"Give the steps of each goroutine their own names"
 	unknownCall = "runlog: a question names a tool call that was not made, so the tool can have its effect twice if the question opens again. " +
 		"Call Step.ToolCall before you ask"
+	noFields = "runlog: the result of a step has only unexported fields, so the agent gets an empty value. Export the fields"
 )
 
 // warning is a mistake of which a logger has been told.
@@ -61,6 +64,27 @@ func watchName(ctx context.Context, t task) (ended func()) {
 			delete(open.contexts, name)
 		}
 	}
+}
+
+// checkFields warns if JSON has dropped all fields of a result, or of its elements.
+func checkFields(t task, result reflect.Type, value json.RawMessage) {
+	if bytes.Contains(value, []byte("{}")) && hidesAllFields(result, nil) {
+		warnOnce(t.outer.execution, noFields, "step", t.name(), "type", result.String())
+	}
+}
+
+// hidesAllFields takes the types around t, because a type can contain itself.
+func hidesAllFields(t reflect.Type, around []reflect.Type) bool {
+	if slices.Contains(around, t) || t.Implements(reflect.TypeFor[json.Marshaler]()) {
+		return false
+	}
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return hidesAllFields(t.Elem(), append(around, t))
+	case reflect.Struct:
+		return t.NumField() > 0 && !slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported)
+	}
+	return false
 }
 
 // checkQuestions warns if a question names a call that the conversation lacks. It reads the conversation only for a call

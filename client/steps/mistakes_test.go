@@ -50,6 +50,20 @@ func TestAHostWarnsOnceOfAMistake(t *testing.T) {
 			return steps.Interrupt(ctx, steps.Question{ID: "q", ToolCallID: about})
 		}
 	}
+	type quote struct{ euros int }
+	type optional struct {
+		quote
+		Note string `json:",omitempty"`
+	}
+	type tree map[string]tree
+	giving := func(results ...any) steps.Agent {
+		return func(ctx context.Context, _ event.Run) error {
+			for _, result := range results {
+				must(steps.Do(ctx, "give", returning(result, nil)))
+			}
+			return nil
+		}
+	}
 	onStage(t, func(s *stage) {
 		for thread, c := range map[event.ThreadID]struct {
 			agent steps.Agent
@@ -57,6 +71,8 @@ func TestAHostWarnsOnceOfAMistake(t *testing.T) {
 		}{
 			"shared": {together("a", "a", "a"), "step=a"}, "own": {together("a", "b"), ""},
 			"unknown": {asking("other"), "toolCallId=other"}, "made": {asking("made"), ""},
+			"unexported": {giving(quote{euros: 1}), "type=steps_test.quote"}, "elements": {giving(map[int][]*quote{1: {{}}}), "step=give#1"},
+			"empty": {giving(nil, struct{}{}, optional{}, tree{}, time.Now(), map[int]time.Time{}), ""},
 		} {
 			if log := s.warningsOf(thread, c.agent); strings.Count(log, "\n") != min(len(c.says), 1) || !strings.Contains(log, c.says) {
 				s.Errorf("%s: the log is %q", thread, log)

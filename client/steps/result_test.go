@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,5 +68,21 @@ func TestAResultThatCannotBeStoredHasOneEffect(t *testing.T) {
 		if effects != 2 || attempts != 4 {
 			s.Errorf("two steps had %d effects in %d attempts of the step around them", effects, attempts)
 		}
+	})
+}
+
+func TestAStepReturnsAChangedInput(t *testing.T) {
+	const received = `{"state":12345678901234567890,"messages":[{"id":"m","name":"Ana","content":[{"type":"text","text":"4242"}]}]}`
+	onStage(t, func(s *stage) {
+		s.host(nil, func(ctx context.Context) error {
+			var in steps.Input
+			if err := json.Unmarshal([]byte(received), &in); err != nil {
+				return err
+			}
+			in.Messages[0].Content = []byte(`[{"type":"text","text":"*"}]`)
+			got, err := steps.Do(ctx, "redact", returning(in, nil))
+			s.wantLines([]string{string(got.Raw)}, strings.Replace(received, "4242", "*", 1))
+			return err
+		})
 	})
 }
