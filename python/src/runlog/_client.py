@@ -1,6 +1,5 @@
 """The client of a cluster."""
 
-import asyncio
 import dataclasses
 import functools
 import inspect
@@ -82,7 +81,9 @@ class _HandlerOptions(_HostOptions, total=False):
 
 @with_checked_methods
 class Client:
-    """A client of a cluster. Use it with `async with`, in one event loop. At the end it releases its runs.
+    """A client of a cluster. Use it with `async with`. At the end it releases its runs.
+
+    Threads with their own event loops can share it, but `record`, `serve` and `drain` must all use the same loop.
 
     Requests move to another node after a failure. Reads see all acknowledged writes. Times are in seconds.
 
@@ -522,7 +523,7 @@ class Client:
         run_id, sent = self._tenant.in_cluster(run_id), self._tenant.sent_event
         body = to_bytes(sent(events) if isinstance(events, dict) else [*map(sent, events)])
         session = self._session
-        async with session.appending.setdefault(run_id, asyncio.Lock()):
+        async with session.appending.take(run_id):
             # Without the caller's numbers, each call begins a producer epoch. So a failed call leaves no gap.
             head = {
                 "producerId": session.producer if producer is None else producer,

@@ -4,8 +4,8 @@ import asyncio
 import functools
 import itertools
 import os
+import threading
 import uuid
-import weakref
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
@@ -15,6 +15,7 @@ from ._cluster._access import Access
 from ._cluster._appends import Appends
 from ._cluster._levels import Levels
 from ._cluster._nodes import Nodes
+from ._cluster._turns import Turns
 from ._errors import RunlogError
 from ._holding._leases import Leases
 from ._runtime._calling import in_loop
@@ -44,14 +45,14 @@ class Session:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.nodes = Nodes(settings.urls, settings.access, settings.headers)
-        self.appends = Appends(self.nodes)
         self.levels = Levels(self.nodes)
         self.asking = Asking(self.nodes, self.levels)
         self.leases = Leases(self.nodes, settings.lease, settings.takeover, settings.holder)
         self.skips = Skips(self.nodes)
         self.wakes = Wakes()
         self.producer_epochs = itertools.count(1)
-        self.appending: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
+        self.appending = Turns()
+        self._of_thread = threading.local()
         self._pid = os.getpid()
         self._in_forks: dict[int, Session] = {}
         self._invocations: dict[Session, asyncio.AbstractEventLoop] = {}
@@ -60,6 +61,12 @@ class Session:
     def __reduce__(self) -> tuple[type["Session"], tuple[Settings]]:
         """Gives a pickled client, such as the argument of a multiprocessing worker, a new session."""
         return Session, (self.settings.for_copy(),)
+
+    @property
+    def appends(self) -> Appends:
+        """Those of the caller's thread, because only the tasks of one event loop can share a request."""
+        own: dict[str, Appends] = vars(self._of_thread)
+        return own.get("appends") or own.setdefault("appends", Appends(self.nodes))
 
     @functools.cached_property
     def producer(self) -> str:

@@ -3,6 +3,7 @@
 import asyncio
 import contextvars
 import ssl
+import threading
 import time
 from collections import defaultdict
 from contextlib import suppress
@@ -26,6 +27,7 @@ class Connections:
         self._addresses: dict[str, httpx.URL] = {}
         self._open: set[_Connection] = set()
         self._idle: defaultdict[str, list[_Connection]] = defaultdict(list)  # by node, the newest last
+        self._idle_lock = threading.Lock()  # threads with their own event loops can share a client
         self._closed = False
 
     async def send(self, request: Request) -> Answer:
@@ -33,7 +35,9 @@ class Connections:
         if (address := self._addresses.get(request.node)) is None:
             address = self._addresses[request.node] = httpx.URL(request.node)
         head = _head_of(request, address)
-        connection = self._reused(request.node) or await self._connect(address)
+        with self._idle_lock:
+            reused = self._reused(request.node)
+        connection = reused or await self._connect(address)
         connection.node, connection.moves = request.node, request.moves
         try:
             response = await connection.send(head, request.body, request.silence)
@@ -42,11 +46,12 @@ class Connections:
             raise
 
         async def close() -> None:
-            idle = self._idle[request.node]
-            if len(idle) < MAX_IDLE_CONNECTIONS and connection.rest():
-                idle.append(connection)
-            else:
-                connection.abort()
+            with self._idle_lock:
+                idle = self._idle[request.node]
+                if len(idle) < MAX_IDLE_CONNECTIONS and connection.rest():
+                    idle.append(connection)
+                else:
+                    connection.abort()
 
         return Answer(request.node, response.status_code, response.headers, connection.next_chunk, close)
 

@@ -1,5 +1,6 @@
 """One HTTP request and its answer. httpx sends the requests that go through a proxy, and `Connections` all others."""
 
+import asyncio
 import functools
 import ipaddress
 import ssl
@@ -105,7 +106,17 @@ class ThroughProxy:
     def __init__(self, trust: ssl.SSLContext) -> None:
         limits = httpx.Limits(max_keepalive_connections=MAX_IDLE_CONNECTIONS)
         self._new_client = functools.partial(httpx.AsyncClient, verify=trust, limits=limits)
-        self._clients = {moves: self._new_client() for moves in (False, True)}
+        self._by_loop: dict[asyncio.AbstractEventLoop, dict[bool, httpx.AsyncClient]] = {}
+
+    @property
+    def _clients(self) -> dict[bool, httpx.AsyncClient]:
+        """Those of the caller's event loop, because a connection works only in its own."""
+        if (loop := asyncio.get_running_loop()) not in self._by_loop:
+            for other in self._by_loop.copy():
+                if other.is_closed():  # the garbage collector closes its sockets
+                    self._by_loop.pop(other, None)
+            self._by_loop[loop] = {moves: self._new_client() for moves in (False, True)}
+        return self._by_loop[loop]
 
     async def send(self, request: Request) -> Answer:
         """See `Transport`."""

@@ -1,0 +1,37 @@
+"""Locks by name, for tasks in any event loop. An asyncio.Lock works in only one."""
+
+import asyncio
+import threading
+from collections import deque
+from collections.abc import AsyncIterator
+from concurrent.futures import Future
+from contextlib import asynccontextmanager
+
+
+class Turns:
+    """Lets the callers with the same name go one after the other, in the order of their calls."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._queues: dict[str, deque[Future[None]]] = {}  # the first of each has the turn
+
+    @asynccontextmanager
+    async def take(self, name: str) -> AsyncIterator[None]:
+        """Waits until all earlier callers have left their blocks, or were cancelled."""
+        own: Future[None] = Future()
+        with self._lock:
+            queue = self._queues.setdefault(name, deque())
+            must_wait = bool(queue)
+            queue.append(own)
+        try:
+            if must_wait:
+                await asyncio.wrap_future(own)
+            yield
+        finally:
+            with self._lock:
+                had_turn = queue[0] is own
+                queue.remove(own)
+                if not queue:
+                    del self._queues[name]
+                elif had_turn and queue[0].set_running_or_notify_cancel():  # a cancelled one passes the turn on
+                    queue[0].set_result(None)
