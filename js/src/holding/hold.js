@@ -299,7 +299,8 @@ export class Hold {
    * @returns {Promise<any[]>}
    */
   async #read(from) {
-    const { events } = await this.#nodes.json(runPath(this.runId, `/events?from=${from}&minOffset=${from + 1}`), { signal: this.signal });
+    const init = { signal: this.signal, patienceMs: this.served ? Infinity : undefined };
+    const { events } = await this.#nodes.json(runPath(this.runId, `/events?from=${from}&minOffset=${from + 1}`), init);
     return events.map((/** @type {{ event: any }} */ { event }) => event);
   }
 
@@ -321,7 +322,8 @@ export class Hold {
     if (this.over) throw new RunlogError("released", `this process has given up run ${this.runId}`);
     const { runId, epoch, signal } = this;
     const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
-    const patienceMs = this.leaseMs + this.takeoverMs + 10_000; // then the cluster has ended the run
+    // An outage does not count for the lease, so only the cluster knows whether the run is over. But a caller waits for `record`.
+    const patienceMs = this.served ? Infinity : this.leaseMs + this.takeoverMs + 10_000;
     const sentAt = performance.now();
     // While renewals keep the run, the append waits for the verdict about a firewall. Another host would only repeat the step.
     const extraMs = () => Math.min(Math.max(this.#confirmedAt - sentAt, 0), 2 * blockedMs);

@@ -22,7 +22,7 @@ class EarlierRecords:
     """Reads for the host of one run, in its event loop."""
 
     def __init__(self, execution: Execution) -> None:
-        self._nodes, self._own = execution.nodes, execution.hold.run_id
+        self._nodes, self._own, self._patience = execution.nodes, execution.hold.run_id, execution.hold.patience
         self._run_ids: list[str] | None = execution.branch.get("runIds")
 
     async def run_ids(self) -> list[str]:
@@ -50,7 +50,7 @@ class EarlierRecords:
     async def read(self, run_id: str, path: str, **query: Any) -> Json:
         """Returns an empty answer if this host may not read it, or if the run is gone."""
         try:
-            return await self._nodes.read(run_path(run_id, path), **query)
+            return await self._nodes.read(run_path(run_id, path), patience=self._patience, **query)
         except RunlogError as error:
             if error.code == "forbidden":
                 warn_once(MAY_NOT_READ_STEPS)

@@ -76,9 +76,8 @@ class Hosting:
 
     def __init__(self, host: Host, hold: Hold) -> None:
         self._host, self._nodes, self._leases, self._hold = host, host.nodes, host.leases, hold
-        takeover = hold.claim["takeoverMs"] / 1000 if hold.claim else host.leases.takeover
-        # After this time without an answer, the cluster has ended the run.
-        self._writer = Writer(host.appends, hold, patience=host.leases.lease + takeover + 10)
+        patience = hold.patience if hold.claim else host.leases.lease + host.leases.takeover + 10
+        self._writer = Writer(host.appends, hold, patience)
         self._journal: Journal | None = None
         self._execution: Execution | None = None
         self._ending: Outcome | None = None  # set while the last event is on its way
@@ -202,7 +201,7 @@ class Hosting:
         event = finished_event(hold.run_id, hold.thread_id, execution.notes) | self._usage()
         interrupts = event["outcome"]["interrupts"] if "outcome" in event else []
         if any(NEEDS in interrupt.get("metadata", ()) for interrupt in interrupts):
-            await self._host.levels.require(DAILY_WORK, "who may answer a question")
+            await self._host.levels.require(DAILY_WORK, "who may answer a question", patience=hold.patience)
         is_stored = execution.result_is_stored and not interrupts
         returned = written_result(execution.for_caller(result), execution.declared) if is_stored else None
         records = []

@@ -149,7 +149,7 @@ class Run(Generic[RunInput]):
     async def history(self) -> History:
         """Returns `messages`, and the questions of the earlier runs of this branch with their answers."""
         nodes, hold = self._execution.nodes, self._execution.hold
-        asked = await self._on_host(read_questions_before(nodes, hold.thread_id, hold.first_run_id))
+        asked = await self._on_host(read_questions_before(nodes, hold.thread_id, hold.first_run_id, hold.patience))
         return {"messages": cast(list[Message], [*self.messages]), "interrupts": [*map(self._tenant.received, asked)]}
 
     @overload

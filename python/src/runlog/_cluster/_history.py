@@ -17,15 +17,16 @@ async def read_history(nodes: Nodes, thread_id: str) -> Json:
         page = await nodes.read(thread_path(thread_id), messages="false", limit=100, before=page["nextCursor"])
 
 
-async def read_branch(nodes: Nodes, run_id: str, known: str | None = None) -> Json:
+async def read_branch(nodes: Nodes, run_id: str, known: str | None = None, patience: float = 30.0) -> Json:
     """Returns the transcript of a run's branch, up to the run's question."""
-    return await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch", known=known)
+    return await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch", known=known, patience=patience)
 
 
-async def read_questions_before(nodes: Nodes, thread_id: str, run_id: str) -> list[Json]:
+async def read_questions_before(nodes: Nodes, thread_id: str, run_id: str, patience: float) -> list[Json]:
     """Returns the questions of the runs that a run follows."""
-    branch = await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch", messages=0)
-    return _asked_by(branch["runIds"][:-1], await nodes.read(thread_path(thread_id), messages="false", limit=1))
+    branch = await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch", messages=0, patience=patience)
+    thread = await nodes.read(thread_path(thread_id), messages="false", limit=1, patience=patience)
+    return _asked_by(branch["runIds"][:-1], thread)
 
 
 def _asked_by(run_ids: list[str], thread: Json) -> list[Json]:

@@ -28,27 +28,27 @@ _DIGEST_CHARS = 32
 _last_prompts = weakref.WeakKeyDictionary[Nodes, Recent]()  # of each thread, with their marks
 
 
-async def read_prompt(nodes: Nodes, thread_id: str, query: Json, conversation: list[Json]) -> Json:
+async def read_prompt(nodes: Nodes, thread_id: str, query: Json, conversation: list[Json], patience: float) -> Json:
     """Returns the node's answer. It downloads neither the last prompt again, nor the conversation's attachments."""
     path, recent = thread_path(thread_id, "/prompt"), _last_prompts.setdefault(nodes, Recent())
     mark, known, had = marshal.loads(last) if (last := recent.get(thread_id)) else (secrets.token_hex(10), None, [])
-    prompt = await _read(nodes, path, query | {"attachmentMark": mark, "known": known})
+    prompt = await _read(nodes, path, query | {"attachmentMark": mark, "known": known}, patience)
     messages = had[: prompt["messagesKept"]] + prompt["messages"]
     recent.keep(thread_id, marshal.dumps((mark, prompt["known"], messages)))
     with suppress(KeyError):  # a result has come later, or the agent has changed its messages
         return prompt | {"messages": _Marks(mark, conversation).filled(messages)}
-    return await _read(nodes, path, query)
+    return await _read(nodes, path, query, patience)
 
 
-async def _read(nodes: Nodes, path: str, query: Json) -> Json:
+async def _read(nodes: Nodes, path: str, query: Json, patience: float) -> Json:
     for _ in range(_MAX_OLD_NODES):
         url = nodes.current
         try:
-            return await nodes.read(path, query)
+            return await nodes.read(path, query, patience=patience)
         except RunlogError as error:
             if error.code == "forbidden" and query.get("model"):
                 warn_once(MAY_NOT_READ_STEPS)
-                return await _read(nodes, path, query | {"model": None})
+                return await _read(nodes, path, query | {"model": None}, patience)
             if error.code != "not_found":
                 raise
             nodes.leave(url)

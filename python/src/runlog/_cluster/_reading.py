@@ -25,9 +25,11 @@ async def find_run(nodes: Nodes, run_id: str, *, patience: float = 30.0) -> Json
         raise
 
 
-async def read_events(nodes: Nodes, run_id: str, offset: int, *, live: bool) -> AsyncIterator[tuple[int, Json]]:
+async def read_events(
+    nodes: Nodes, run_id: str, offset: int, *, live: bool, patience: float = 30.0
+) -> AsyncIterator[tuple[int, Json]]:
     """Yields the events from an offset on: until the run ends, or if not live, until its tail."""
-    patience, wait = (math.inf, POLL_TIME) if live else (30.0, 0.0)
+    patience, wait = (math.inf, POLL_TIME) if live else (patience, 0.0)
     while True:
         page = await nodes.read(run_path(run_id, "/events"), from_=offset, patience=patience, wait=wait)
         for stored in page["events"]:
@@ -96,7 +98,9 @@ class StepRecords:
     """The monotonic time at which the first records came. The time before says nothing about the size of the run."""
 
 
-async def read_step_records(nodes: Nodes, run_id: str, thread_id: str, *, answers: bool) -> StepRecords:
+async def read_step_records(
+    nodes: Nodes, run_id: str, thread_id: str, *, answers: bool, patience: float = 30.0
+) -> StepRecords:
     """Returns the step records of a run.
 
     It waits until all nodes have a version with step records. An older node would show their content to readers. If
@@ -106,7 +110,8 @@ async def read_step_records(nodes: Nodes, run_id: str, thread_id: str, *, answer
 
     async def read_page() -> Json:
         url, others = nodes.current, None if offset else "true"
-        page = await nodes.read(path, from_=offset, limit=_LARGEST_PAGE, rows="true", earlier=others, retried=others)
+        query = {"from": offset, "limit": _LARGEST_PAGE, "rows": "true", "earlier": others, "retried": others}
+        page = await nodes.read(path, query, patience=patience)
         if answers and not offset and "earlier" not in page and not await _is_first_answer(nodes, run_id, thread_id):
             raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
         return page
@@ -140,11 +145,11 @@ async def _is_first_answer(nodes: Nodes, run_id: str, thread_id: str) -> bool:
     )
 
 
-async def read_thread_step_records(nodes: Nodes, thread_id: str) -> AsyncIterator[Json]:
+async def read_thread_step_records(nodes: Nodes, thread_id: str, patience: float) -> AsyncIterator[Json]:
     """Yields the step records of all runs of a thread, each with its `runId`."""
     cursor = None
     while True:
-        page = await nodes.read(thread_path(thread_id, "/records"), cursor=cursor)
+        page = await nodes.read(thread_path(thread_id, "/records"), cursor=cursor, patience=patience)
         for stored in page["records"]:
             yield stored
         if not (cursor := page.get("cursor")):

@@ -49,6 +49,8 @@ class Hold:
         """It is None if the answer to the claim has left it out."""
         self.claim = run if claimed else None
         """What the answer to a claim says about the run."""
+        self.patience = math.inf if claimed else 30.0
+        """For so long, the host repeats a request. An outage does not count for the lease, so `serve` outlasts it."""
         self.loop = asyncio.get_running_loop()
         self.pid = os.getpid()
         self.is_cut_off = False

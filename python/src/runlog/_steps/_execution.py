@@ -160,7 +160,7 @@ class Execution:
     async def read_branch_runs(self) -> None:
         """Adds the members about runs to `branch`. The answer to a claim has only the messages."""
         if "runIds" not in self.branch:
-            self.branch = await read_branch(self.nodes, self.hold.run_id) | self.branch
+            self.branch = await read_branch(self.nodes, self.hold.run_id, patience=self.hold.patience) | self.branch
 
     def note(self, note: Json) -> None:
         """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""

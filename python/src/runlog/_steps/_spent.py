@@ -11,7 +11,7 @@ from ._execution import Execution
 
 async def spent_so_far(execution: Execution) -> UsageSoFar:
     """Only the children's tokens come from the cluster, because a graph stores its own ones later."""
-    await execution.levels.require(JOBS, "run.usage")
+    await execution.levels.require(JOBS, "run.usage", patience=execution.hold.patience)
     family = await execution.nodes.read(run_path(execution.hold.run_id, "/usage"), patience=math.inf)
     counts = [*usage_member(execution.journal.usage, execution.notes).get("usage", []), family["endedChildren"]]
     input, output, cached = (

@@ -40,7 +40,9 @@ class Chains:
         """Reads the step records of the thread."""
         await execution.read_branch_runs()
         runs: defaultdict[str, list[Json]] = defaultdict(list)
-        async for stored in read_thread_step_records(execution.nodes, execution.hold.thread_id):
+        async for stored in read_thread_step_records(
+            execution.nodes, execution.hold.thread_id, execution.hold.patience
+        ):
             record = members_of(stored)
             if text_of(record) or str(record.get("step", record.get("begin"))).startswith("tool:"):
                 runs[stored["runId"]].append(record)
@@ -77,9 +79,10 @@ class Chains:
 
     async def failed_answers(self, run_id: str, questions: Collection[str]) -> Answers:
         """Returns the answers of a run to some questions, or none unless it has failed, was cancelled or was lost."""
-        run = await find_run(self._execution.nodes, run_id)
+        nodes, patience = self._execution.nodes, self._execution.hold.patience
+        run = await find_run(nodes, run_id, patience=patience)
         if run and run["status"] in ("failed", "cancelled", "lost"):
-            async for _, started in read_events(self._execution.nodes, run_id, 0, live=False):
+            async for _, started in read_events(nodes, run_id, 0, live=False, patience=patience):
                 return {id: answer for id, answer in answers_in(started.get("input")).items() if id in questions}
         return {}
 

@@ -190,7 +190,8 @@ class Display(BaseCallbackHandler):
         if not self._has_asides and not (self._is_chat and (hold.lease_number > 1 or hold.is_retry)):
             return []
         scope = "branch" if hold.is_retry else None
-        shown = (await execution.nodes.read(run_path(hold.run_id, "/transcript"), scope=scope))["messages"]
+        path = run_path(hold.run_id, "/transcript")
+        shown = (await execution.nodes.read(path, scope=scope, patience=hold.patience))["messages"]
         texts = [one for one in shown if one["role"] == "assistant" and writer_of(one, own_runs)]
         asides = [one for one in texts if ASIDE in (one.get("metadata") or {})]
         corrections = []

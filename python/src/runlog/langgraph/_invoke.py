@@ -217,7 +217,9 @@ class _Invocation:
         for id, answer in self._store.answers().items():
             # The interrupts of a node have the same id. If the node has used this answer and has raised the next
             # interrupt, but no person has seen that one, the answer must not count for it.
-            asker = await find_run(self._execution.nodes, self._store.state.asked_in[id])
+            asker = await find_run(
+                self._execution.nodes, self._store.state.asked_in[id], patience=self._execution.hold.patience
+            )
             if asker and asker["status"] == "waiting":
                 answers[id] = answer
         if None in answers.values():
@@ -269,7 +271,7 @@ class _Invocation:
             if answers and is_answer(message, answers[-1]):
                 break
             if run_id := writer_of(message, self._store.run_ids):
-                run = await find_run(self._execution.nodes, run_id)
+                run = await find_run(self._execution.nodes, run_id, patience=self._execution.hold.patience)
                 if not run or run["status"] not in ("cancelled", "lost"):
                     break
                 found.append(message)

@@ -154,7 +154,9 @@ class Store:
         record |= {name: value for name, value in members.items() if value}
 
         async def corrections() -> list[Json]:
-            branch = await self.execution.nodes.read(run_path(run_id, "/transcript"), scope="branch")
+            branch = await self.execution.nodes.read(
+                run_path(run_id, "/transcript"), scope="branch", patience=self.execution.hold.patience
+            )
             events = correction_events(commit.corrections, branch["messages"], run_id)
             self.execution.journal.note_events(events)
             return events

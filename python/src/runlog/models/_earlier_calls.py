@@ -77,7 +77,8 @@ class EarlierCalls:
                 await self._deny(call.id)
 
         async def position(_: Step) -> Json:
-            return {"runId": run_id, "at": (await execution.nodes.read(run_path(run_id)))["tail"]}
+            run = await execution.nodes.read(run_path(run_id), patience=execution.hold.patience)
+            return {"runId": run_id, "at": run["tail"]}
 
         can_have_any = any(call.is_due or call.has_begun for call in calls)
         return await perform(execution, "history:results", position) if can_have_any else None
@@ -112,7 +113,8 @@ class EarlierCalls:
         execution, hold, journal = self._execution, self._execution.hold, self._execution.journal
         given = (journal.started or {})["input"]["resume"] if journal.has_answers else ()
         answers, found = {one["interruptId"]: one for one in given}, []
-        for asked in reversed(await read_questions_before(execution.nodes, hold.thread_id, hold.first_run_id)):
+        before = await read_questions_before(execution.nodes, hold.thread_id, hold.first_run_id, hold.patience)
+        for asked in reversed(before):
             named = logged_id(asked["interrupt"].get("toolCallId") or "")
             call_id = next((id for id in call_ids if named in (id, as_sent(id))), None)
             found.append((call_id, _state_of(asked, answers.pop(asked["interruptId"], None))))

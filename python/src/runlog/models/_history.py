@@ -71,7 +71,7 @@ async def _read(execution: Execution, query: Json, conversation: list[Json]) -> 
     query = query | {"head": hold.first_run_id, "resultsHead": end.get("runId"), "resultsAt": end.get("at")}
     ahead = asyncio.create_task(read_ahead(execution, conversation))
     try:
-        prompt = await read_prompt(nodes, hold.thread_id, query, conversation)
+        prompt = await read_prompt(nodes, hold.thread_id, query, conversation, hold.patience)
         await ahead
     finally:
         ahead.cancel()
@@ -79,7 +79,8 @@ async def _read(execution: Execution, query: Json, conversation: list[Json]) -> 
     shown = [_as_attachment(one) if one.get("id") in prompt["pictures"] else one for one in conversation]
     rejected = await read_rejected(execution, shown if files_in(prompt["messages"]) else [], query["model"])
     if places := [_place_of(shown[file.at], file.part) for file in rejected.files if file.rejection]:
-        return await read_prompt(nodes, hold.thread_id, query | {"leftOut": ",".join(places)}, conversation)
+        left_out = {"leftOut": ",".join(places)}
+        return await read_prompt(nodes, hold.thread_id, query | left_out, conversation, hold.patience)
     return prompt
 
 

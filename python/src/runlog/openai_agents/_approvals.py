@@ -158,12 +158,12 @@ async def _stored_for(execution: Execution) -> list[Json]:
     Those of the newest run come first. A question stays open if the user goes on without an answer.
     """
     nodes, hold = execution.nodes, execution.hold
-    thread = await nodes.read(thread_path(hold.thread_id), messages="false", limit=1)
+    thread = await nodes.read(thread_path(hold.thread_id), messages="false", limit=1, patience=hold.patience)
     own_runs = (hold.run_id, hold.first_run_id)
     answered = {one["interruptId"]: one for one in thread["interrupts"] if one.get("byRunId") in own_runs}
     values = []
     for asker in reversed(dict.fromkeys(one["runId"] for one in answered.values())):
-        records = await read_step_records(nodes, asker, hold.thread_id, answers=False)
+        records = await read_step_records(nodes, asker, hold.thread_id, answers=False, patience=hold.patience)
         for record in (*(stored["event"] for stored in records.retried), *(row[3] for row in records.own)):
             if record.get("step", "").rpartition("/")[2].startswith(f"{_STEP}#") and "value" in record:
                 own = [answered[id] for id in record["value"]["ids"] if id in answered]

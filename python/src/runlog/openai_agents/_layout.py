@@ -11,7 +11,6 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from .._call_ids import provider_id
-from .._cluster._nodes import Nodes
 from .._cluster._reading import read_events, read_step_records
 from .._events import Json, to_bytes
 from .._records._earlier import with_content
@@ -99,13 +98,12 @@ def in_order(results: list[Json], layout: Json) -> list[Json]:
 async def stored_items(execution: Execution, messages: list[Json]) -> dict[str, Json]:
     """Returns the items to which the layouts of a conversation refer, by their ids."""
     named = [layout_in(message).get("run") for message in messages if message["role"] == "assistant"]
-    nodes, thread_id = execution.nodes, execution.hold.thread_id
     if not any(named):
         return {}
     await execution.read_branch_runs()
     runs = [run_id for run_id in execution.branch["runIds"] if run_id in named]
     items: dict[str, Json] = {}
-    for records in await asyncio.gather(*(_read_records(nodes, one, thread_id) for one in runs)):
+    for records in await asyncio.gather(*(_read_records(execution, one) for one in runs)):
         for record in records:
             if record.get("step", "").rpartition("/")[2].startswith("model#"):
                 match record.get("value"):
@@ -114,13 +112,15 @@ async def stored_items(execution: Execution, messages: list[Json]) -> dict[str, 
     return items
 
 
-async def _read_records(nodes: Nodes, run_id: str, thread_id: str) -> list[Json]:
+async def _read_records(execution: Execution, run_id: str) -> list[Json]:
     """Returns the records of a run and of those that it retries, with the texts that they have left to their events."""
-    read = await read_step_records(nodes, run_id, thread_id, answers=False)
+    nodes, patience = execution.nodes, execution.hold.patience
+    read = await read_step_records(nodes, run_id, execution.hold.thread_id, answers=False, patience=patience)
     records = [*map(with_content, read.retried)]
     for offset, _, _, record in read.own:
         if count := record.get("emitted"):
-            events = [event async for _, event in read_events(nodes, run_id, offset - count, live=False)]
+            stored = read_events(nodes, run_id, offset - count, live=False, patience=patience)
+            events = [event async for _, event in stored]
             record = with_content({"event": record, "events": events})
         records.append(record)
     return records
