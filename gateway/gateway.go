@@ -83,7 +83,7 @@ func (g *Gateway) DismissReadersWhile(stale func() bool) { g.live.DismissWhile(s
 
 // newEngine returns Gin with every route.
 func (g *Gateway) newEngine() (*gin.Engine, error) {
-	gin.SetMode(gin.ReleaseMode)
+	defer silenceGin()()
 	e := gin.New()
 	// Ids can contain "/", "%", "+" and any other character. So Gin matches the path segments as they were
 	// sent, and request.PathID decodes them once. Gin's own decoding would change "+" to a space.

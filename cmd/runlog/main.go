@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/alecthomas/kong"
+	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/bench"
@@ -79,6 +80,7 @@ var errReportedUsage = errors.New("wrong configuration")
 
 func main() {
 	abortOnCrash()
+	gin.SetMode(gin.ReleaseMode) // otherwise Gin prints warnings to stdout
 	ctx, stop := untilSignal()
 	code := run(ctx, os.Args[1:], &cli.Terminal{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
 	stop()
