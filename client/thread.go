@@ -199,7 +199,8 @@ type Envelope struct {
 	Omitted  int       // number of older messages that were left out
 }
 
-// Envelope reads a thread's envelope.
+// Envelope reads a thread's envelope. It includes what an open run has written so far, so an agent with steps needs
+// steps.Prompt.
 func (c *threads) Envelope(ctx context.Context, id event.ThreadID, q EnvelopeQuery) (Envelope, error) {
 	v := q.Read.query()
 	setText(v, "head", string(q.Head))

@@ -45,12 +45,16 @@ func (s span) event(suffix string, m members) event.Event {
 	return encode(m)
 }
 
-// start returns the START of a message.
-func (s span) start() event.Event {
+// start returns the START of a message. metadata can be nil.
+func (s span) start(metadata members) event.Event {
+	m := members{"role": "assistant"}
 	if s.kind == reasoningSpan {
-		return s.event("START", members{"role": "reasoning"})
+		m["role"] = "reasoning"
 	}
-	return s.event("START", members{"role": "assistant"})
+	if metadata != nil {
+		m["metadata"] = metadata
+	}
+	return s.event("START", m)
 }
 
 func (s span) end() event.Event { return s.event("END", members{}) }

@@ -153,7 +153,7 @@ func (x *execution) newStep(key string, attempt int) *Step {
 	defer x.mu.Unlock()
 	x.attempts++
 	s := &Step{Key: key, Attempt: attempt, live: newLiveText(x.writer)}
-	s.messageID = fmt.Sprintf("%s-%d-%d", x.handle.Run().RunID, x.handle.Epoch(), x.attempts)
+	s.ids.first = fmt.Sprintf("%s-%d-%d", x.handle.Run().RunID, x.handle.Epoch(), x.attempts)
 	x.unstored[s] = x.attempts
 	return s
 }

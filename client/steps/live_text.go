@@ -35,6 +35,7 @@ type liveText struct {
 type delta struct {
 	message  span
 	text     []byte
+	metadata members // of the START, if this delta begins its message
 	progress *event.Event
 }
 
@@ -67,6 +68,19 @@ func (l *liveText) say(message span, text string) {
 	}
 	if l.first != nil && l.sending {
 		l.callFirst()
+	}
+}
+
+// begin gives a message its place, also if it never gets text.
+func (l *liveText) begin(message span, metadata members) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.sending && l.isFull() {
+		l.changed.Wait()
+	}
+	if !l.closed && l.err == nil {
+		l.waiting = append(l.waiting, delta{message: message, metadata: metadata})
+		l.wake()
 	}
 }
 
@@ -154,9 +168,11 @@ func (l *liveText) send() {
 				continue
 			}
 			if !slices.Contains(started, d.message) {
-				started, events = append(started, d.message), append(events, d.message.start())
+				started, events = append(started, d.message), append(events, d.message.start(d.metadata))
 			}
-			events = append(events, d.message.event("CONTENT", members{"delta": string(d.text)}))
+			if len(d.text) > 0 {
+				events = append(events, d.message.event("CONTENT", members{"delta": string(d.text)}))
+			}
 		}
 		err := l.writer.append(events...)
 		l.mu.Lock()

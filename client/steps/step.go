@@ -20,9 +20,9 @@ type Step struct {
 	// Attempt counts the attempts of all hosts, from 1. After a crash, a number can come again, unless the step has [NoRepeat].
 	Attempt int
 
-	messageID string
-	live      *liveText
-	tokens    tokens
+	ids    messageIDs
+	live   *liveText
+	tokens tokens
 
 	mu     sync.Mutex
 	events []event.Event // to be stored with the record
@@ -33,12 +33,7 @@ type Step struct {
 
 // Text streams a part of the step's assistant message to the readers. It waits only if much text has not been sent
 // yet. If the step fails or is cut off, the message is withdrawn: it leaves the transcript.
-func (s *Step) Text(delta string) { s.live.say(span{textSpan, s.messageID}, delta) }
-
-// Reasoning is like [Step.Text] for the step's reasoning message.
-func (s *Step) Reasoning(delta string) {
-	s.live.say(span{reasoningSpan, s.messageID + "-reasoning"}, delta)
-}
+func (s *Step) Text(delta string) { s.live.say(span{textSpan, s.ids.answer()}, delta) }
 
 // Progress stores a CUSTOM event at once, in order with the step's text. It stays if the step fails or is cut off. An
 // event that is too large or too deep for the cluster is dropped.
@@ -72,7 +67,7 @@ func (s *Step) ToolCall(id, name string, arguments any) {
 		text = string(raw)
 	}
 	call := span{callSpan, id}
-	start := call.event("START", members{"toolCallName": name, "parentMessageId": s.messageID})
+	start := call.event("START", members{"toolCallName": name, "parentMessageId": s.ids.answer()})
 	start.Header = event.Header{Type: event.TypeToolCallStart, ID: id} // for noteCalls
 	s.add(nil, start, call.event("ARGS", members{"delta": cmp.Or(text, "{}")}), call.end())
 }

@@ -1,0 +1,54 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"github.com/runlog/runlog/event"
+)
+
+// PromptQuery selects the conversation up to the question of a run.
+type PromptQuery struct {
+	Head     event.RunID // the run; for a retry, its FirstRunID
+	Format   string      // "openai", "responses", "anthropic" or "gemini"; empty: openai
+	Model    string      // it gets its own answers, if a durable fetch has stored them
+	MaxChars int         // Unicode code points; 0: the server's default
+	// If ResultsHead is set, the calls get the results that this run has before the offset ResultsAt.
+	ResultsHead event.RunID
+	ResultsAt   event.Offset
+	Read
+}
+
+// Prompt is a conversation in the format of a provider's API.
+type Prompt struct {
+	Messages []json.RawMessage // for responses the input, and for gemini the contents
+	System   string            // for the formats anthropic and gemini
+	Omitted  int               // number of older messages that were left out
+}
+
+// Prompt reads a conversation for a model. Unlike an [Envelope], it does not change while the run works. An agent with
+// steps calls steps.Prompt. If the node is too old, the error is [ErrUpgradePending].
+func (c *threads) Prompt(ctx context.Context, id event.ThreadID, q PromptQuery) (Prompt, error) {
+	v := q.Read.query()
+	setText(v, "head", string(q.Head))
+	setText(v, "format", q.Format)
+	setText(v, "model", q.Model)
+	if q.MaxChars != 0 {
+		v.Set("maxChars", strconv.Itoa(q.MaxChars))
+	}
+	if q.ResultsHead != "" {
+		v.Set("resultsHead", string(q.ResultsHead))
+		v.Set("resultsAt", strconv.FormatUint(uint64(q.ResultsAt), 10))
+	}
+	var p Prompt
+	err := c.get(ctx, threadPath(id, "/prompt"), v, &p)
+	if needsUpgrade(err) {
+		err = ErrUpgradePending
+	}
+	if err != nil {
+		return Prompt{}, fmt.Errorf("prompt of thread %s: %w", id, err)
+	}
+	return p, nil
+}

@@ -1,0 +1,66 @@
+package steps
+
+import (
+	"strconv"
+	"sync"
+)
+
+// Reasoning is like [Step.Text] for the step's reasoning message.
+func (s *Step) Reasoning(delta string) {
+	if delta != "" {
+		s.live.say(s.ids.reasoning(false), delta)
+	}
+}
+
+// SignReasoning ends the reasoning message, and stores its signature with the step's result. Call it as soon as a block of
+// Anthropic's thinking has ended, also if the block has no text. [Prompt] gives Anthropic only signed reasoning. An empty
+// signature has no effect.
+func (s *Step) SignReasoning(signature string) {
+	if signature == "" {
+		return
+	}
+	message := s.ids.reasoning(true)
+	s.live.begin(message, nil)
+	s.Emit(encode(members{"type": "REASONING_ENCRYPTED_VALUE", "subtype": "message", "entityId": message.id, "encryptedValue": signature}))
+}
+
+// RedactedReasoning adds a reasoning message with the data of Anthropic's block redacted_thinking, for [Prompt].
+func (s *Step) RedactedReasoning(data string) {
+	s.ids.reasoning(true) // earlier reasoning without a signature stays a message of its own
+	// All packages store the data where the AI SDK has it.
+	s.live.begin(s.ids.reasoning(true), members{"ai-sdk": members{"providerMetadata": members{"anthropic": members{"redactedData": data}}}})
+}
+
+// messageIDs names the messages of an attempt. Reasoning that follows a signature begins a new pair of a reasoning message
+// and an assistant message. So the transcript keeps the order of the model's blocks.
+type messageIDs struct {
+	first string // of the first assistant message
+
+	mu     sync.Mutex
+	pair   int
+	signed bool // the reasoning of this pair has ended
+}
+
+func (m *messageIDs) answer() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.current()
+}
+
+// reasoning returns the message for further reasoning. If ends is true, the next call returns a new one.
+func (m *messageIDs) reasoning(ends bool) span {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.signed {
+		m.pair++
+	}
+	m.signed = ends
+	return span{reasoningSpan, m.current() + "-reasoning"}
+}
+
+func (m *messageIDs) current() string {
+	if m.pair == 0 {
+		return m.first
+	}
+	return m.first + "-" + strconv.Itoa(m.pair)
+}
