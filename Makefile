@@ -45,6 +45,7 @@ bench-search: build ## measure searches in recorded runs (RECORDED=runs.ndjson R
 
 lint: ## vet, staticcheck, gofmt
 	go vet -tags e2e,soak ./...
+	conformance/go-chat/run --lint
 	go tool staticcheck -tags e2e,soak ./...
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }
 

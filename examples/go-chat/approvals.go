@@ -1,0 +1,44 @@
+package main
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+)
+
+// followDecisions runs or denies the calls about which the user has just decided.
+func followDecisions(ctx context.Context, run event.Run) error {
+	history, err := steps.History(ctx)
+	if err != nil {
+		return err
+	}
+	open := openCalls(history.Messages)
+	for _, q := range history.Interrupts {
+		c, isOpen := open[q.InterruptID] // a question has the id of its call
+		if !isOpen || q.ByRunID != run.RunID {
+			continue
+		}
+		t := failing("the user has denied this call")
+		if q.Status == event.InterruptResolved && string(q.Response) == "true" {
+			t = toolOf(c)
+		}
+		if _, err := runTool(ctx, c, t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// openCalls returns the calls without a result, by their ids.
+func openCalls(messages []client.Message) map[string]call {
+	open := map[string]call{}
+	for _, m := range messages {
+		for _, c := range m.ToolCalls {
+			open[c.ID] = call{c.ID, c.Function.Name, c.Function.Arguments}
+		}
+		delete(open, m.ToolCallID)
+	}
+	return open
+}
