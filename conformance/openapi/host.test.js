@@ -1,6 +1,6 @@
 // Runs the host of docs/howto/http.md. It and a host of the JavaScript package continue each other's runs.
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -11,7 +11,14 @@ import { kill, startCluster, until } from "../../js/tests/stage.js";
 
 process.chdir(import.meta.dirname);
 const source = readFileSync("../../docs/howto/http.md", "utf8").split("```python\n")[1].split("```")[0];
-const withPython = (...command) => execFileSync("../../python/check", ["openai-agents", ...command], { encoding: "utf8" }).trim();
+
+/** @param {string[]} command */
+function withPython(...command) {
+  const { status, stdout, stderr } = spawnSync("../../python/check", ["openai-agents", ...command], { encoding: "utf8" });
+  assert.equal(status, 0, stdout + stderr);
+  return stdout.trim();
+}
+
 const commands = { guide: [withPython("which", "python"), "-Bc", source], package: [process.execPath, "package-host.js"] };
 const messages = [{ id: "u", role: "user", content: "One ticket" }];
 
@@ -71,7 +78,7 @@ test("the guide's host passes ruff and mypy", () => {
   mkdirSync("generated", { recursive: true });
   writeFileSync(files[0], source);
   withPython("ruff", "check", "--no-cache", "--isolated", "--select", "E4,E7,E9,F,B", ...files);
-  withPython("mypy", "--strict", ...files);
+  withPython("mypy", "--strict", "--cache-dir", resolve("generated/mypy"), ...files); // python/check can run at the same time
 });
 
 for (const [first, second] of [["guide", "package"], ["package", "guide"]]) {
