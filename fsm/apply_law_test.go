@@ -160,6 +160,35 @@ func TestNoRunWaitsForWhatHasHappened(t *testing.T) {
 	})
 }
 
+// An open call has an open run or a pending question. Otherwise nothing could end it. The law takes only the claim that a call is
+// open from the rules of calls, and looks for the reason in what a reader of the thread sees.
+func TestOpenCallCanEnd(t *testing.T) {
+	t.Parallel()
+	checkLogs(t, func(t *rapid.T, l *leader) {
+		ctx, calls := context.Background(), []event.ThreadID{}
+		isOpen := func(r event.Run) bool { return !r.Ended }
+		isPending := func(i event.Interrupt) bool { // after an expiry, the lessor ends the call
+			return i.Status == event.InterruptPending || i.Status == event.InterruptExpired
+		}
+		for c := range l.draw(t, 400) {
+			for i, command := range c.entry.Commands {
+				if child, ok := command.(event.CreateRun); ok && child.Caller != "" && c.results[i].Created && l.Roster().Level >= event.LevelLifetimes {
+					calls = append(calls, child.Thread)
+				}
+			}
+			for _, call := range calls {
+				if _, ended, _ := l.Called(ctx, call); ended {
+					continue
+				}
+				thread := must(l.Thread(ctx, call, event.ThreadQuery{Limit: event.MaxRunLimit}))
+				if !slices.ContainsFunc(thread.Runs, isOpen) && !slices.ContainsFunc(thread.Interrupts, isPending) {
+					t.Fatalf("nothing can end the call %s", asJSON(thread))
+				}
+			}
+		}
+	})
+}
+
 // A new kind of command needs a move in package workload. Otherwise no law of this package covers it.
 func TestWorkloadHasEveryKind(t *testing.T) {
 	t.Parallel()

@@ -63,6 +63,31 @@ func continueCall(tx *transaction, r *stored.Run, asked stored.StreamID) error {
 	return nil
 }
 
+// repeatQuestion lets a run continue a call if it replaces a pending question of the child. For example, a user writes into the child's
+// thread, and the agent replies and asks again. Another agent must not decide the call. replaced can be nil.
+func repeatQuestion(tx *transaction, r *stored.Run, replaced *stored.Interrupt) error {
+	if tx.level < event.LevelLifetimes || replaced == nil || replaced.Status != event.InterruptPending || !event.IsCallThread(r.Thread) {
+		return nil
+	}
+	asker, err := tx.state.RunOf(replaced.AskedBy)
+	if err != nil || !asker.Asks() || asker.Agent() != r.Agent() || asker.Ordinal > r.Ordinal {
+		return err
+	}
+	return continueCall(tx, r, asker.SID)
+}
+
+// endAbandoned cancels an open call that has neither an open run nor a pending question, because nothing could end it later.
+func endAbandoned(tx *transaction, call event.ThreadID) error {
+	if tx.level < event.LevelLifetimes || len(liveRuns(tx, call)) > 0 {
+		return nil
+	}
+	r, ended, err := state.FindCall(tx.state, call)
+	if ended || err != nil {
+		return err
+	}
+	return stopRun(tx, r, event.StopCaller, event.DefaultCancelWithinMs)
+}
+
 // joinCall lets a run continue the call of another one, if that is a child.
 func joinCall(d *event.Dispatch, from event.Dispatch) {
 	d.Caller, d.CallTimeout = cmp.Or(d.Caller, from.Caller), cmp.Or(d.CallTimeout, from.CallTimeout)

@@ -168,8 +168,8 @@ func callChanged(tx *transaction, thread event.ThreadID) {
 	}
 }
 
-// settleCalls is the end of each command. In the threads of [callChanged], it notes which children have questions, and stops
-// those that come too late.
+// settleCalls is the end of each command. In the threads of [callChanged], it notes which children have questions, stops
+// those that come too late, and ends calls that cannot go on.
 func settleCalls(tx *transaction) error {
 	for len(tx.calls) > 0 {
 		call := tx.calls[0]
@@ -184,6 +184,9 @@ func settleCalls(tx *transaction) error {
 			}
 			return stopRun(tx, r, why, event.DefaultCancelWithinMs)
 		})
+		if err == nil {
+			err = endAbandoned(tx, call)
+		}
 		if err != nil {
 			return err
 		}

@@ -193,6 +193,9 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 			terms = event.AskedTerms(events[n].Raw)
 		}
 		for index, id := range d.Asked {
+			if err := repeatQuestion(tx, r, all[stored.FingerprintOf(id)]); err != nil {
+				return err
+			}
 			i := stored.Interrupt{ID: id, Terms: terms[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
 			setInterrupt(tx, t, r.Thread, all, i)
 		}
