@@ -1,11 +1,46 @@
 package event
 
+import "math"
+
 // Era is the time from one restore to the next. A restore loses what came after its backup, but readers can have seen that.
 // So offsets of changes and cursors of threads contain the number of their era. Before the first restore, it is 0.
 type Era struct {
 	Number uint64 // grows with each restore, and differs between restores of one backup
 	Index  uint64 // of its first entry in the Raft log
+	// Began is the time of that entry. It is 0 for a restore below [LevelLifetimes]. Two restores of one backup know nothing of each
+	// other, so only the time can give the later one higher numbers.
+	Began Time
 }
+
+// Era returns the present era.
+func (r *Roster) Era() Era {
+	if len(r.Eras) == 0 {
+		return Era{}
+	}
+	return r.Eras[len(r.Eras)-1]
+}
+
+// LostCount returns a number above all epochs of locks and generations of wakes that the restore has lost. It assumes less than a
+// million of them a second, and is exact in JavaScript until the year 2255. Apply uses it, so it must stay stable.
+func (e Era) LostCount() uint64 { return uint64(e.Began) * 1000 }
+
+const (
+	// firstRestoredCycle is above the cycles that a cluster reaches by forgetting ids.
+	firstRestoredCycle = 100_000
+	// lastRestoredCycle keeps epochs exact in JavaScript. A run reaches it at the age of 39 years.
+	lastRestoredCycle = 9_000_000
+)
+
+// CycleOf returns the cycle in which a run from the backup gets its next epochs: see [EpochsPerCycle]. A later restore gives a higher
+// one, whichever backup it uses. There are too few cycles to count seconds, so they follow the root of the run's age. The next cycle
+// comes after 2.4 s for a run that is a day old, and after 45 s for one that is a year old. Apply uses it, so it must stay stable.
+func (e Era) CycleOf(startedAt Time) uint64 {
+	root := math.Sqrt(float64(64 * max(0, e.Began-startedAt))) // IEEE 754 gives the same result on each machine
+	return min(firstRestoredCycle+uint64(root), lastRestoredCycle)
+}
+
+// Restored reports whether a run with this epoch has skipped epochs because of a restore.
+func (e Epoch) Restored() bool { return e/EpochsPerCycle >= firstRestoredCycle }
 
 // EraAt returns the number of the era that an entry of the Raft log belongs to.
 func (r *Roster) EraAt(index uint64) (number uint64) {

@@ -4,11 +4,14 @@ import "github.com/runlog/runlog/event/encoding"
 
 // EpochsPerCycle is the distance between the first epochs of two cycles. A cluster that forgets ids begins new cycles, so that a
 // new run with an old id has none of the old run's epochs. The first lease of a run has the epoch 1 in cycle 0, and
-// 1,000,000,001 in cycle 1. The run stays in that cycle.
+// 1,000,000,001 in cycle 1. Only a restore moves a run to another cycle: see [Era.CycleOf].
 const EpochsPerCycle Epoch = 1_000_000_000
 
 // Leases returns how many leases a run with this epoch has had.
 func (e Epoch) Leases() int { return int(e % EpochsPerCycle) }
+
+// InCycle returns the epoch of the same lease in another cycle.
+func (e Epoch) InCycle(cycle uint64) Epoch { return Epoch(cycle)*EpochsPerCycle + e%EpochsPerCycle }
 
 // ForgetRun is the leader's verdict that nothing needs the id of a deleted run any more. Apply refuses it (StaleVerdict)
 // unless [Retention.ForgetAfterMs] is over.

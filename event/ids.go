@@ -33,7 +33,7 @@ const MaxOffset Offset = 1<<53 - 1
 func (o Offset) String() string { return strconv.FormatUint(uint64(o), 10) }
 
 // Epoch is the fencing token of a run. It is 0 if the run was never leased, and goes up by one with each acquisition.
-// The first one can be above 1: see [EpochsPerCycle].
+// The first one can be above 1, and the first one after a restore jumps: see [EpochsPerCycle].
 // Gray & Cheriton, "Leases" (SOSP 1989), and Kleppmann, "How to do distributed locking", explain why every write
 // carries it.
 type Epoch uint64

@@ -38,7 +38,8 @@ const (
 	// LevelChanges adds the kinds from 170 on: conditions, forgotten ids, and cancels of questions. From this level on,
 	// the changes of runs include deletions, purges and patches.
 	LevelChanges Level = 12
-	// LevelLifetimes adds the kinds from 190 on.
+	// LevelLifetimes adds the kinds from 200 on: writes that only create. From this level on, an [Era] has a time, so that epochs,
+	// wakes and ETags differ from those that its restore has lost. A call goes on or ends when its child's question is replaced.
 	LevelLifetimes Level = 13
 	// LevelCurrent is the highest level that this build can apply.
 	LevelCurrent = LevelLifetimes

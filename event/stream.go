@@ -29,8 +29,8 @@ func CheckStreamName(s string) error {
 // JSONContentType is the media type of streams that contain JSON values. Each value is one message.
 const JSONContentType = "application/json"
 
-// Generation identifies one of the streams that had the same name. It is opaque and never used twice. A stream's ETags
-// contain it.
+// Generation identifies one of the streams that had the same name. It is opaque and never used twice in one [Era]. A
+// stream's ETags contain both.
 type Generation string
 
 // Stream is a plain stream as readers see it.

@@ -115,3 +115,61 @@ func TestStepRecordsAfterAPurgeAndARestore(t *testing.T) {
 		t.Errorf("%+v, %v", page, err)
 	}
 }
+
+// Each cluster is restored from a backup of any earlier one. Its epochs and wakes are above all that were ever given out.
+func TestRestoreGivesNoNumberTwice(t *testing.T) {
+	t.Parallel()
+	const day = 24 * 60 * 60 * 1000
+	setUp := []event.Command{
+		event.CreateRun{Run: "held", Thread: "a", Holder: "h", LeaseMs: 1000},
+		event.CreateRun{Run: "waiting", Thread: "b", Started: ptr(ev(t, started))},
+		&event.Subscribe{ID: "s", Config: event.SubscriptionConfig{Type: event.SubscriptionPullWake, Pattern: "*", WakeStream: "w/w", LeaseMs: 1000}},
+		&event.CreateStream{Name: "work", ContentType: "text/plain", Messages: [][]byte{[]byte("x")}},
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		level, now := rapid.SampledFrom([]event.Level{event.LevelRetention, event.LevelCurrent}).Draw(t, "level"), nextYear
+		backups := [][]event.Entry{{{Time: now, Commands: []event.Command{event.RaiseLevel{Level: level}}}, {Time: now, Commands: setUp}}}
+		highest := map[event.RunID]uint64{}
+		rises := func(what event.RunID, n uint64) {
+			if n <= highest[what] || n >= 1<<53 {
+				t.Fatalf("%s gets %d after %d", what, n, highest[what])
+			}
+			highest[what] = n
+		}
+		for cluster := range 4 {
+			m, log := open(t, ""), backups[rapid.IntRange(0, len(backups)-1).Draw(t, "backup")]
+			defer m.close(t)
+			for _, e := range log {
+				m.doAt(e.Time, e.Commands...)
+			}
+			do := func(commands ...event.Command) event.Result {
+				log = append(slices.Clip(log), event.Entry{Time: now, Commands: commands})
+				backups = append(backups, log)
+				return m.doAt(now, commands...)[0]
+			}
+			if now += event.Time(rapid.Int64Range(300_000, 3000*day).Draw(t, "later")); cluster > 0 {
+				do(event.RaiseLevel{Level: event.LevelLifetimes}, event.Refound{ClusterID: "restored"}, event.LeaderStart{Term: 2})
+			}
+			for range 2 {
+				for _, id := range []event.RunID{"held", "waiting"} {
+					was := must(m.RunHead(context.Background(), id)).Epoch
+					got := do(event.AcquireLease{Run: id, Holder: "h", LeaseMs: 1000}).Run.Epoch
+					if rises(id, uint64(got)); got.Leases() != was.Leases()+1 {
+						t.Fatalf("%s: %d after %d is more than one takeover", id, got, was)
+					}
+				}
+				rises("the lock", uint64(do(event.AcquireLock{Name: "l", Holder: "h", LeaseMs: 1000}).LockEpoch))
+				if s := do(event.ClaimWake{ID: "s", Worker: "w"}).Subscription; s != nil { // otherwise the backup has a claim
+					rises("the wake", s.Generation)
+					do(&event.AckWake{ID: "s", Generation: s.Generation, WakeID: s.WakeID, Done: true})
+				}
+			}
+			if r := do(event.CreateRun{Run: event.RunID(fmt.Sprint("new", cluster)), Thread: "c", Holder: "h", LeaseMs: 1000}).Run; r.Epoch != 1 {
+				t.Fatalf("a new run begins at %d", r.Epoch)
+			}
+		}
+		if highest["the wake"] == 0 {
+			t.Fatal("no wake was claimed")
+		}
+	})
+}

@@ -47,6 +47,9 @@ func situations(t tb) []situation {
 	answered := slices.Concat(childAsks, commands{event.CreateRun{Run: "answer", Thread: thread, Started: approves("q")}})
 	answerAgain := event.CreateRun{Run: "again", Thread: thread, Started: approves("q")}
 	waitForChild := &event.ReleaseToWait{Run: "main", Epoch: 1, Calls: []event.CallID{call}}
+	asksAgain := func(agent event.AgentName) commands {
+		return commands{event.CreateRun{Run: "reply", Thread: thread, Started: begins, Agent: agent}, batch(t, "reply", asks("q"))}
+	}
 	var openMessages []string
 	for i := range 20 {
 		openMessages = append(openMessages, fmt.Sprintf(`{"type":"TEXT_MESSAGE_START","messageId":"%d%s"}`, i, strings.Repeat("m", event.MaxClosingAtOnce/20)))
@@ -73,6 +76,29 @@ func situations(t tb) []situation {
 			waitForChild, event.CreateRun{Run: "other", Thread: thread, Started: begins}, batch(t, "other", asks("q")), event.DeleteRun{Run: "other"}, look("main"),
 		}),
 		want: "waits for host", since: event.LevelChanges, before: "waits for calls",
+	}, {
+		name:     "a caller wakes after the answer to a question that its child has asked again",
+		commands: slices.Concat(childAsks, commands{waitForChild}, asksAgain(""), commands{answerAgain, batch(t, "again", finished), look("main")}),
+		want:     "waits for host", since: event.LevelLifetimes, before: "waits for calls",
+	}, {
+		name:     "a call goes on while a repeated question is pending",
+		commands: slices.Concat(childAsks, asksAgain(""), commands{waitForChild}),
+		want:     "waits for calls",
+	}, {
+		name:     "a cancel closes a repeated question",
+		commands: slices.Concat(childAsks, asksAgain(""), commands{event.CancelRun{Run: "main"}, answerAgain}),
+		want:     event.CodeInterruptNotPending, since: event.LevelLifetimes, before: "waits for host",
+	}, {
+		name:     "a call ends when another agent replaces its question",
+		commands: slices.Concat(childAsks, commands{waitForChild}, asksAgain("other"), commands{look("main")}),
+		want:     "waits for host", since: event.LevelLifetimes, before: "waits for calls",
+	}, {
+		name: "a restore fences the epoch that comes next in its backup",
+		commands: commands{
+			event.Refound{ClusterID: "restored"}, event.LeaderStart{Term: 2},
+			event.AcquireLock{Name: "lock", Holder: "h", LeaseMs: 1000}, event.ReleaseLock{Name: "lock", Epoch: 1},
+		},
+		want: event.CodeFenced, since: event.LevelLifetimes, before: "done",
 	}, {
 		name: "a question stays closed after a cancel, also if the caller is deleted",
 		commands: slices.Concat(answered, commands{

@@ -3,6 +3,7 @@ package gateway
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/runlog/runlog/event"
 )
@@ -58,4 +59,34 @@ func TestETagsOfAForgottenRun(t *testing.T) {
 	tag := h.get(stream).header.Get("ETag")
 	h.must(204, "DELETE", stream, "", "If-Match", tag)
 	h.problem(410, "run_deleted", "DELETE", stream, "", "If-Match", tag)
+}
+
+// Three clusters write other events at the same offsets: the one that is lost, and two restores of its backup.
+func TestETagsAfterARestore(t *testing.T) {
+	t.Parallel()
+	const run = "/v1/stream/runs/r"
+	lost, began := map[string][]string{}, event.Time(time.Now().UnixMilli())
+	for n := range 3 {
+		h := start(t)
+		h.node.now = began + 60_000
+		h.run("r")
+		h.must(201, "PUT", chat, "", asJSON...)
+		if h.node.skip(time.Duration(n) * time.Second); n > 0 {
+			h.node.commit(event.Refound{ClusterID: "restored"})
+			h.node.commit(event.LeaderStart{Term: 2})
+		}
+		h.append("r", custom(n))
+		h.must(204, "POST", chat, custom(n), asJSON...)
+		for _, path := range []string{"/v1/runs/r/transcript", run, chat} {
+			own := h.must(200, "GET", path, "", "If-None-Match", strings.Join(lost[path], ",")).header.Get("ETag")
+			h.must(304, "GET", path, "", "If-None-Match", own)
+			lost[path] = append(lost[path], own)
+		}
+		for _, path := range []string{run, chat} {
+			for _, tag := range lost[path][:n] {
+				h.problem(412, "precondition_failed", "POST", path, custom(9), "Content-Type", "application/json", "If-Match", tag)
+			}
+			h.must(204, "POST", path, custom(9), "Content-Type", "application/json", "If-Match", lost[path][n])
+		}
+	}
 }

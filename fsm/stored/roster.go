@@ -12,8 +12,9 @@ func (o *Overlay) SetRoster(r *event.Roster, size int) {
 }
 
 const (
-	rosterVersion     = 1
-	rosterVersionEras = 2 // written after a restore: only clusters of event.LevelChanges have it
+	rosterVersion      = 1
+	rosterVersionEras  = 2 // written after a restore: only clusters of event.LevelChanges have it
+	rosterVersionTimes = 3 // the eras have times: only clusters of event.LevelLifetimes have it
 )
 
 var rosterKey = []byte{keyRoster}
@@ -22,12 +23,19 @@ var rosterKey = []byte{keyRoster}
 func EncodeRoster(r *event.Roster) []byte {
 	var e Encoder
 	if r.Refounded || len(r.Eras) > 0 {
-		e.Byte(rosterVersionEras)
+		version := byte(rosterVersionEras)
+		if r.Era().Began != 0 {
+			version = rosterVersionTimes
+		}
+		e.Byte(version)
 		e.Flag(r.Refounded)
 		e.Uvarint(uint64(len(r.Eras)))
 		for _, era := range r.Eras {
 			e.Uvarint(era.Number)
 			e.Uvarint(era.Index)
+			if version == rosterVersionTimes {
+				e.Varint(int64(era.Began))
+			}
 		}
 	} else {
 		e.Byte(rosterVersion)
@@ -48,13 +56,17 @@ func decodeRoster(b []byte) (*event.Roster, error) {
 	r := new(event.Roster)
 	switch v := d.Byte(); v {
 	case rosterVersion:
-	case rosterVersionEras:
+	case rosterVersionEras, rosterVersionTimes:
 		r.Refounded = d.Flag()
 		for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {
-			r.Eras = append(r.Eras, event.Era{Number: d.Uvarint(), Index: d.Uvarint()})
+			era := event.Era{Number: d.Uvarint(), Index: d.Uvarint()}
+			if v == rosterVersionTimes {
+				era.Began = event.Time(d.Varint())
+			}
+			r.Eras = append(r.Eras, era)
 		}
 	default:
-		return nil, unknownVersion("the roster", v, rosterVersionEras)
+		return nil, unknownVersion("the roster", v, rosterVersionTimes)
 	}
 	r.Level = event.Level(d.Uvarint())
 	for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/runlog/runlog/event"
@@ -95,6 +96,15 @@ func (s *State) HasLevel(ctx context.Context, level event.Level) (bool, error) {
 	}
 	err := s.Freshen(ctx)
 	return s.Runs.Roster().Level >= level, err
+}
+
+// ETagPrefix returns the beginning of each ETag that names an offset. After a restore, the same offset can stand for other events.
+// Call it after the read, because a restored node answers reads before its era begins.
+func (s *State) ETagPrefix() string {
+	if began := s.Runs.Roster().Era().Began; began != 0 {
+		return strconv.FormatInt(int64(began), 36) + "."
+	}
+	return ""
 }
 
 // Reach waits until this node's state has the write at index.

@@ -125,7 +125,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 		if err != nil {
 			return err
 		}
-		etag := projectionETag(&run, kind, offset, part)
+		etag := api.projectionETag(&run, kind, offset, part)
 		if held, ok := request.HeldETag(c.Request.Header, etag); ok && part.scope == event.ScopeRun {
 			setETag(c, held)
 			c.Writer.WriteHeader(http.StatusNotModified)
@@ -242,6 +242,7 @@ func (api *API) foldAt(c *gin.Context, id event.RunID, at *event.Offset) (event.
 const foldVersion = "3"
 
 // projectionETag contains the run's start, because another run can get its id after a restore or when the id is forgotten.
-func projectionETag(run *event.Run, kind projection.Kind, offset event.Offset, part extract) string {
-	return `"` + foldVersion + "-" + kind.String() + "-" + offset.String() + part.suffix() + "-" + strconv.FormatInt(int64(run.StartedAt), 36) + `"`
+func (api *API) projectionETag(run *event.Run, kind projection.Kind, offset event.Offset, part extract) string {
+	start := strconv.FormatInt(int64(run.StartedAt), 36)
+	return `"` + api.State.ETagPrefix() + foldVersion + "-" + kind.String() + "-" + offset.String() + part.suffix() + "-" + start + `"`
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -22,6 +23,8 @@ type API struct {
 	replica *replica.State
 	reads   *reads
 	control request.Handler // of the protocol's control routes
+
+	knowsEra atomic.Bool // this node has caught up once. The era of a cluster never changes after its first leader
 }
 
 // Routes registers the handlers of this package. Every stream has two paths: the path of the protocol's own
@@ -65,7 +68,7 @@ func (api *API) onStream(h func(*gin.Context, stream) error) request.Handler {
 		if err := allow(c, s); err != nil {
 			return err
 		}
-		if err := setCondition(c, s); err != nil {
+		if err := api.setCondition(c, s); err != nil {
 			return err
 		}
 		if run, ok := s.(runStream); ok {
@@ -273,7 +276,7 @@ func (api *API) head(c *gin.Context, s stream) error {
 	showStream(c, &v)
 	h := c.Writer.Header()
 	h["Cache-Control"] = noStore
-	h["Etag"] = []string{etagOf(&v, 0, v.Tail, v.Closed)}
+	h["Etag"] = []string{etagOf(api.replica, &v, 0, v.Tail, v.Closed)}
 	if v.TTLSeconds != nil {
 		h["Stream-Ttl"] = []string{strconv.FormatInt(*v.TTLSeconds, 10)}
 	}

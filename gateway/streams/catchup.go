@@ -18,7 +18,7 @@ const maxCatchUp = 64 << 10
 // If the answer cannot be completed, the connection is cut, so that it does not look complete.
 func (r *reads) writeOn(c *gin.Context, s stream, v *event.Stream, from event.Offset, page *event.StreamPage) error {
 	end := min(page.Tail, from+maxCatchUp)
-	if !showMessages(c, v, from, end, page) {
+	if !r.showMessages(c, v, from, end, page) {
 		return nil
 	}
 	c.Writer.WriteHeader(http.StatusOK)

@@ -4,17 +4,19 @@ import (
 	"errors"
 	"net/http"
 	"regexp"
+	"strings"
 
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 )
 
 // etagOf returns the ETag for a read from start. The generation separates streams that had the same name one
 // after the other. closed is included because a close without a message changes the answer but not the end.
-func etagOf(s *event.Stream, start, end event.Offset, closed bool) string {
-	tag := `"` + string(s.Generation) + ":" + start.String() + ":" + end.String()
+func etagOf(state *replica.State, s *event.Stream, start, end event.Offset, closed bool) string {
+	tag := `"` + state.ETagPrefix() + string(s.Generation) + ":" + start.String() + ":" + end.String()
 	if closed {
 		tag += ":c"
 	}
@@ -23,10 +25,11 @@ func etagOf(s *event.Stream, start, end event.Offset, closed bool) string {
 
 var etagForm = regexp.MustCompile(`^(.+):\d+:(\d+)(:c)?$`)
 
-// versionOf returns how far the reader with an ETag knows its stream.
-func versionOf(etag string) (event.StreamVersion, bool) {
+// versionOf returns how far the reader with an ETag knows its stream. An ETag from before a restore says nothing.
+func (api *API) versionOf(etag string) (event.StreamVersion, bool) {
+	etag, current := strings.CutPrefix(etag, api.replica.ETagPrefix())
 	parts := etagForm.FindStringSubmatch(etag)
-	if parts == nil {
+	if parts == nil || !current {
 		return event.StreamVersion{}, false
 	}
 	end, ok := request.ParseNumber(parts[2])
@@ -34,17 +37,23 @@ func versionOf(etag string) (event.StreamVersion, bool) {
 }
 
 // setCondition makes a write depend on its If-Match, If-None-Match and Expected-Offset.
-func setCondition(c *gin.Context, s stream) (err error) {
+func (api *API) setCondition(c *gin.Context, s stream) (err error) {
 	if !request.IsConditional(c.Request) {
 		return nil
+	}
+	if h := c.Request.Header; (h["If-Match"] != nil || h["If-None-Match"] != nil) && !api.knowsEra.Load() {
+		if err := api.replica.Freshen(c.Request.Context()); err != nil {
+			return err
+		}
+		api.knowsEra.Store(true)
 	}
 	var condition event.Condition
 	switch s := s.(type) {
 	case plainStream:
-		condition, err = request.ReadCondition(c.Request.Header, versionOf)
+		condition, err = request.ReadCondition(c.Request.Header, api.versionOf)
 		condition.Stream = s.name
 	case runStream:
-		condition, err = conditionOfRun(c.Request, s)
+		condition, err = api.conditionOfRun(c.Request, s)
 		condition.Run = s.id
 	}
 	request.SetCondition(c, condition)
@@ -53,8 +62,8 @@ func setCondition(c *gin.Context, s stream) (err error) {
 
 // conditionOfRun compares the generations of ETags, and leaves the rest to Apply. No other run can get the id in between,
 // because a deleted run keeps it for more than a day.
-func conditionOfRun(r *http.Request, s runStream) (event.Condition, error) {
-	c, err := request.ReadCondition(r.Header, versionOf)
+func (api *API) conditionOfRun(r *http.Request, s runStream) (event.Condition, error) {
+	c, err := request.ReadCondition(r.Header, api.versionOf)
 	excludesETags := c.Unless != nil && c.Unless.Versions != nil
 	if err != nil || c.Versions == nil && !excludesETags {
 		return c, err

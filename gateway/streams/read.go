@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -112,6 +113,7 @@ func answerNow(c *gin.Context, v *event.Stream) error {
 
 // reads serves reads of all kinds of streams.
 type reads struct {
+	replica  *replica.State
 	live     *flow.Live
 	longPoll time.Duration // how long a long poll waits for a message
 	window   time.Duration // how long a connection with server-sent events lasts
@@ -146,7 +148,7 @@ func (r *reads) catchUp(c *gin.Context, s stream, v *event.Stream, q readQuery) 
 
 // writeMessages answers with a page of messages.
 func (r *reads) writeMessages(c *gin.Context, v *event.Stream, from event.Offset, page *event.StreamPage) error {
-	if !showMessages(c, v, from, page.After(from), page) {
+	if !r.showMessages(c, v, from, page.After(from), page) {
 		return nil
 	}
 	buf := flow.NewChunk()
@@ -163,7 +165,7 @@ func (r *reads) writeMessages(c *gin.Context, v *event.Stream, from event.Offset
 
 // showMessages sets the headers of an answer with the messages between two offsets. If the reader already has
 // this answer, it answers 304 and returns false.
-func showMessages(c *gin.Context, v *event.Stream, from, end event.Offset, page *event.StreamPage) bool {
+func (r *reads) showMessages(c *gin.Context, v *event.Stream, from, end event.Offset, page *event.StreamPage) bool {
 	atTail := end == page.Tail
 	closed := atTail && page.Closed
 	h := c.Writer.Header()
@@ -180,7 +182,7 @@ func showMessages(c *gin.Context, v *event.Stream, from, end event.Offset, page 
 	}
 	named := *v
 	named.Generation = page.Generation
-	etag := etagOf(&named, from, end, closed)
+	etag := etagOf(r.replica, &named, from, end, closed)
 	h["Etag"] = []string{etag}
 	if held, ok := request.HeldETag(c.Request.Header, etag); ok {
 		h["Etag"] = []string{held}

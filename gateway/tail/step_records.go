@@ -41,6 +41,9 @@ func (api *API) getStepRecords(c *gin.Context) error {
 			page, err = api.Reader.StepRecords(ctx, id, from, limit, maxBytes)
 			return err
 		})
+		if err == nil {
+			page.Records, err = api.withoutSkip(c.Request, id, from, page.Records)
+		}
 		b = append(b, `{"records":[`...)
 		for left, comma := page.Records, ""; len(left) > 0; comma = "," {
 			if b = append(b, comma...); rows {

@@ -67,7 +67,7 @@ func (b *Builder) hostEvents() (events []Event) {
 	var before term
 	for _, t := range b.hosts.terms {
 		name := "runlog.takeover"
-		if before.released != 0 && before.epoch+1 == t.epoch {
+		if before.released != 0 && before.epoch.Leases()+1 == t.epoch.Leases() {
 			name = "runlog.resume"
 		}
 		switch before = t; {

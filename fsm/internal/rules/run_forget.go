@@ -36,11 +36,3 @@ func forgetPlaces(tx *transaction, thread stored.Fingerprint) (event.Result, err
 	tx.effect(uint64(due), tx.changes.Meta.Forgetting.Cycle)
 	return event.Result{}, stored.ForgetInterrupts(tx.changes, thread, tx.state.Latest.Txn, tx.state.Overlays())
 }
-
-// nextEpoch returns the epoch of a run's next lease. The first one is above all epochs of forgotten runs.
-func nextEpoch(tx *transaction, r *stored.Run) event.Epoch {
-	if r.Epoch == 0 {
-		return event.Epoch(tx.changes.Meta.Forgetting.Cycle)*event.EpochsPerCycle + 1
-	}
-	return r.Epoch + 1
-}

@@ -80,6 +80,19 @@ func holdRun(tx *transaction, r *stored.Run, holder event.HolderID, leaseMs int6
 	tx.announce(event.ChangeAcquired, r)
 }
 
+// nextEpoch returns the epoch of a run's next lease. The first one differs from all epochs of forgotten runs. For a run from a backup,
+// it is above all epochs that the restore has lost.
+func nextEpoch(tx *transaction, r *stored.Run) event.Epoch {
+	next := r.Epoch + 1
+	if r.Epoch == 0 {
+		next = next.InCycle(tx.changes.Meta.Forgetting.Cycle)
+	}
+	if era := tx.state.Roster.Load().Era(); era.Began != 0 && r.SID.Index() < era.Index {
+		next = max(next, next.InCycle(era.CycleOf(r.StartedAt)))
+	}
+	return next
+}
+
 // leaseChanged adds a change of a run's lease to the state hash, and notifies the lessor and the run's watches.
 func leaseChanged(tx *transaction, r *stored.Run, renewed bool) {
 	runChanged(tx, r)

@@ -181,7 +181,7 @@ func noticeEnd(tx *transaction, name event.StreamName) {
 
 // wakeSubscription starts the next wake: a webhook must be delivered, or a wake event is appended.
 func wakeSubscription(tx *transaction, s *stored.Subscription, trigger event.StreamName) error {
-	s.Generation++
+	s.Generation = max(s.Generation, tx.state.Roster.Load().Era().LostCount()) + 1
 	s.WakeID = fmt.Sprintf("w_%x_%x", tx.index, s.Generation)
 	s.Trigger, s.Holder, s.Deadline = trigger, "", 0
 	if s.Config.Type == event.SubscriptionWebhook {
@@ -221,7 +221,8 @@ func claimWake(tx *transaction, c *event.ClaimWake) (event.Result, error) {
 	if !ok {
 		return refuse(event.ErrNothingPending), nil
 	}
-	if s.WakeID == "" {
+	// If the wake is from a backup, the restore can have lost its claim by another worker.
+	if s.WakeID == "" || s.Generation < tx.state.Roster.Load().Era().LostCount() {
 		if err := wakeSubscription(tx, s, first); err != nil {
 			return event.Result{}, err
 		}

@@ -1,0 +1,43 @@
+package tail
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+)
+
+// restoredStep is in a scope that no agent enters, so no host replays it.
+const restoredStep = `{"type":"RAW","source":"runlog.record","event":{"step":"%restore#1/skip#1","value":null}}`
+
+// withoutSkip prepares a page of step records for the host of a run that has skipped epochs after a restore. Earlier packages count
+// takeovers as their epoch minus that of the last finished step, or else minus 1. They would fail the run with too_many_takeovers. So
+// the records get epochs of the host's cycle, and a run without a finished step gets one at the first epoch of that cycle.
+func (api *API) withoutSkip(r *http.Request, id event.RunID, from event.Offset, records []event.Record) ([]event.Record, error) {
+	if api.Reader.Roster().Era().Began == 0 {
+		return records, nil
+	}
+	run, err := api.Reader.RunHead(r.Context(), id)
+	if err != nil || run.Ended || !run.Epoch.Restored() {
+		return records, err
+	}
+	if from == 0 && (len(records) > 0 || alwaysUsesSteps(r)) && !slices.ContainsFunc(records, isFinishedStep) {
+		records = slices.Insert(records, 0, event.Record{Epoch: 1, Time: run.StartedAt, Raw: []byte(restoredStep)})
+	}
+	for i := range records {
+		records[i].Epoch = records[i].Epoch.InCycle(uint64(run.Epoch / event.EpochsPerCycle))
+	}
+	return records, nil
+}
+
+// alwaysUsesSteps reports whether a request is from Go or Python. An agent in JavaScript can also return events, and its package
+// forbids that in a run with a step record.
+func alwaysUsesSteps(r *http.Request) bool {
+	return r.UserAgent() == "runlog-python" || strings.HasPrefix(r.UserAgent(), "Go-http-client/")
+}
+
+func isFinishedStep(r event.Record) bool {
+	content := memberOf(r.Raw, "event")
+	return memberOf(content, "step")[0] == '"' && string(memberOf(content, "interrupted")) != "true"
+}
