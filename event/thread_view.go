@@ -53,6 +53,8 @@ type ThreadRecord struct {
 type ThreadRecordPage struct {
 	Records []ThreadRecord
 	Next    ThreadCursor // where the next read continues
+	// Cycle is higher for a thread that has begun again after its id was forgotten. Earlier cursors mean nothing in that thread.
+	Cycle uint64
 }
 
 // ChangePage is the result of one read of the stream of changes.

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"crypto/sha256"
 	"strings"
 	"testing"
 
@@ -134,5 +135,30 @@ func TestCursorsIntoPurgedHistory(t *testing.T) {
 		if r.json(t, "purged") != true {
 			t.Errorf("%s %s: %s", c.method, c.path, r)
 		}
+	}
+}
+
+// A reader that stays connected gets the runs of a thread that was forgotten and has begun again. Its cursors rise, and it can
+// continue at each of them.
+func TestReaderOfAForgottenThread(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.node.commit(event.SetRetention{Retention: event.Retention{ForgetAfterMs: new(int64)}})
+	s, thread := h.sse("/v1/threads/t/events"), sha256.Sum256([]byte("t"))
+	var last event.Ordinal
+	for n, id := range []string{"a", "b", "c"} {
+		begins := `{"type":"RUN_STARTED","threadId":"t","runId":"` + id + `"}`
+		h.append(id, begins, custom(n), finished())
+		first, second, _ := s.event(), s.event(), s.event()
+		at, err := event.ParseThreadCursor(first.id)
+		if err != nil || first.data != begins || n > 0 && at.Ordinal <= last {
+			t.Fatalf("run %s begins with %+v after the ordinal %d", id, first, last)
+		}
+		if got := h.sse("/v1/threads/t/events?live=false&after=" + first.id).event(); got != second {
+			t.Errorf("after %s comes %+v, want %+v", first.id, got, second)
+		}
+		last = at.Ordinal
+		h.node.commit(event.DeleteThread{Thread: "t"})
+		h.node.commit(event.ForgetPlaces{Thread: [16]byte(thread[:])})
 	}
 }

@@ -20,6 +20,12 @@ type clusterRetentionCmd struct {
 	Output      string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
+// forgetWarning comes when the setting is made, because old hosts fail only when its time is over.
+const forgetWarning = `warning: upgrade the packages of all hosts within %s. When the first id is forgotten, epochs no longer begin at 1.
+Packages up to commit e089cd4c can then fail runs with too_many_takeovers, and programs that always send "Run-Epoch: 1" are fenced.
+"--forget-after never" prevents this only until then.
+`
+
 // Run changes the retention if a flag is set, and prints the current one.
 func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if _, err := c.change(event.Retention{}); err != nil {
@@ -41,6 +47,9 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 			return err
 		}
 		r.Suspended = false // a retention that is set again counts
+	}
+	if c.ForgetAfter != "" && r.ForgetAfterMs != nil {
+		fmt.Fprintf(t.Err, forgetWarning, days(*r.ForgetAfterMs))
 	}
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, r)

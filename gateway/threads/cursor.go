@@ -15,7 +15,17 @@ import (
 const cursorMark = "c"
 
 // cursorForm writes the thread cursors of one answer.
-type cursorForm struct{ mark string }
+type cursorForm struct {
+	mark string
+	laps event.Ordinal // is added to each ordinal: see [lap]
+}
+
+// A forgotten thread begins again with the ordinal 0, but Go clients drop events whose cursors do not rise. So a reader that stays
+// connected gets cursors that are one lap higher. The laps are in bits that no thread reaches, below those of the era.
+const (
+	lap     event.Ordinal = 1 << 32
+	lapBits               = 0xff * lap
+)
 
 // cursorsFor returns the form for a request. Nodes of older versions and Go programs with an older package
 // client read only cursors without the mark.
@@ -23,16 +33,18 @@ func (api *API) cursorsFor(c *gin.Context) cursorForm {
 	if api.Threads.Roster().Level < event.LevelAgentStreams || strings.HasPrefix(c.Request.UserAgent(), "Go-http-client/") {
 		return cursorForm{}
 	}
-	return cursorForm{cursorMark}
+	return cursorForm{mark: cursorMark}
 }
 
 // append appends a cursor.
 func (f cursorForm) append(dst []byte, c event.ThreadCursor) []byte {
-	dst = strconv.AppendUint(append(dst, f.mark...), uint64(c.Ordinal), 10)
+	dst = strconv.AppendUint(append(dst, f.mark...), uint64(c.Ordinal+f.laps), 10)
 	return response.AppendOffset(append(dst, '.'), c.Offset)
 }
 
-// parseThreadCursor reads a cursor with or without the mark.
-func parseThreadCursor(text string) (event.ThreadCursor, error) {
-	return event.ParseThreadCursor(strings.TrimPrefix(text, cursorMark))
+// parse reads a cursor with or without the mark. Later cursors of the answer get its laps.
+func (f *cursorForm) parse(text string) (event.ThreadCursor, error) {
+	c, err := event.ParseThreadCursor(strings.TrimPrefix(text, cursorMark))
+	f.laps, c.Ordinal = c.Ordinal&lapBits, c.Ordinal&^lapBits
+	return c, err
 }

@@ -56,6 +56,7 @@ type feed struct {
 	whole bool
 
 	told  event.ThreadCursor // the reader's cursor. It is before after if runs were passed over
+	cycle uint64             // of the thread in which after is a cursor
 	queue []event.RunID      // the queue that the reader knows
 }
 
@@ -71,13 +72,13 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 	}
 	mark := attachment.MarkOf(r.q, api.Threads.Roster)
 	if r.q.Has("after") {
-		if t.after, err = parseThreadCursor(r.q.Text("after")); err != nil {
+		if t.after, err = t.cursors.parse(r.q.Text("after")); err != nil {
 			r.q.Fail("after", "is "+err.Error())
 		}
 	}
 	// A browser reconnects with its first URL, so its last event id replaces the cursor in the URL.
 	if id, in, name := r.q.LastEventID(c.Request.Header); id != "" {
-		if t.after, err = parseThreadCursor(id); err != nil && r.q.Err == nil {
+		if t.after, err = t.cursors.parse(id); err != nil && r.q.Err == nil {
 			r.q.Err = response.Invalid(in, name, "is "+err.Error())
 		}
 	}
@@ -106,6 +107,7 @@ func (t *feed) run(ctx context.Context) error {
 	if err := t.Open(); err != nil {
 		return err
 	}
+	t.cycle = first.Cycle
 	if _, err := t.sendPage(&first); err != nil {
 		return err
 	}
@@ -139,6 +141,13 @@ func (t *feed) locate(ctx context.Context) (first event.ThreadRecordPage, err er
 // send writes the next events.
 func (t *feed) send(ctx context.Context) (flow.Next, error) {
 	page, err := t.threads.ThreadRecords(ctx, t.thread, t.after, flow.ChunkRecords, flow.ChunkBytes)
+	if page.Cycle > t.cycle { // the thread has begun, or was forgotten and has begun again
+		if t.after != (event.ThreadCursor{}) {
+			t.cursors.laps += lap
+		}
+		t.cycle, t.after, t.told = page.Cycle, event.ThreadCursor{}, event.ThreadCursor{}
+		return flow.Again, nil
+	}
 	if purged := (*event.ThreadPurged)(nil); errors.As(err, &purged) {
 		if !t.whole {
 			return flow.End, err // the reader gets the error when it reconnects with its cursor
@@ -202,13 +211,18 @@ func (t *feed) sendRecords(page *event.ThreadRecordPage) error {
 	var id [48]byte
 	for i := range records {
 		r := &records[i]
-		*buf = sse.AppendID(*buf, t.cursors.append(id[:0], r.Cursor))
-		if flow.IsLarge(len(records), r.Raw) {
+		cursor := t.cursors.append(id[:0], r.Cursor)
+		if i == len(records)-1 && flow.IsLarge(1, r.Raw) { // a large event ends its page
 			raw, free := t.Live.Share(tail.LargeName(r.Run, r.Offset), r.Raw)
 			defer free()
-			return t.SendLarge(sse.BeginJSON(*buf), raw, []byte(sse.End), sse.Flatten)
+			if i > 0 {
+				if err := t.Send(*buf); err != nil {
+					return err
+				}
+			}
+			return t.SendLarge(sse.BeginJSON(sse.AppendID(nil, cursor)), raw, []byte(sse.End), sse.Flatten)
 		}
-		*buf = sse.AppendJSON(*buf, r.Raw)
+		*buf = sse.AppendJSON(sse.AppendID(*buf, cursor), r.Raw)
 	}
 	return t.Send(*buf)
 }

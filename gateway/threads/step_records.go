@@ -18,8 +18,9 @@ func (api *API) getStepRecords(c *gin.Context) error {
 		return err
 	}
 	var after event.ThreadCursor
+	cursors := cursorForm{mark: cursorMark}
 	if text := r.q.Text("cursor"); text != "" {
-		if after, err = parseThreadCursor(text); err != nil {
+		if after, err = cursors.parse(text); err != nil {
 			r.q.Fail("cursor", "is "+err.Error())
 		}
 	}
@@ -45,7 +46,7 @@ func (api *API) getStepRecords(c *gin.Context) error {
 		}
 		b = append(b, ']')
 		if more {
-			b = append(cursorForm{cursorMark}.append(append(b, `,"cursor":"`...), page.Next), '"')
+			b = append(cursors.append(append(b, `,"cursor":"`...), page.Next), '"')
 		}
 		return append(b, '}'), err
 	})

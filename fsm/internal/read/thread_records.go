@@ -21,6 +21,19 @@ import (
 //
 // The cursor's run is looked up directly. So following a long thread costs no more than following a short one.
 func (rd *ThreadReader) ThreadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
+	page, err := rd.threadRecords(ctx, id, after, maxRecords, maxBytes)
+	headErr := rd.state.Look(func() error { // after the read, so that no event is from a later cycle
+		if rd.state.Active.Meta.Forgetting.Cycle == 0 {
+			return nil
+		}
+		t, err := rd.state.FindThread(id)
+		page.Cycle = t.Cycle
+		return err
+	})
+	return page, cmp.Or(err, rd.state.NoteDamage(headErr))
+}
+
+func (rd *ThreadReader) threadRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (event.ThreadRecordPage, error) {
 	page := event.ThreadRecordPage{Next: after}
 	at := after
 	var ahead ThreadPrefetch
