@@ -34,7 +34,8 @@ func (api *API) withoutSkip(r *http.Request, id event.RunID, from event.Offset, 
 // alwaysUsesSteps reports whether a request is from Go or Python. An agent in JavaScript can also return events, and its package
 // forbids that in a run with a step record.
 func alwaysUsesSteps(r *http.Request) bool {
-	return r.UserAgent() == "runlog-python" || strings.HasPrefix(r.UserAgent(), "Go-http-client/")
+	product, _, _ := strings.Cut(r.UserAgent(), "/")
+	return product == "Go-http-client" || product == "runlog-python" || product == "python-httpx"
 }
 
 func isFinishedStep(r event.Record) bool {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
@@ -68,6 +67,12 @@ func (s *simulation) agent(ctx context.Context, on *host, r event.Run) (err erro
 	x.note(fmt.Sprintf("%s performs %s%v", on.name, job.Label, s.terms[job]), func(now moment) {
 		x.stay.began, s.stays, s.history.run(r.RunID).job = now, append(s.stays, x.stay), job
 	})
+	if isInquiry(x.stay.origin()) {
+		return x.askAgain(ctx)
+	}
+	if s.original != nil {
+		x.wakeLostHosts()
+	}
 	body := job.Program
 	if in.Resume != nil {
 		body = job.Answered
@@ -369,11 +374,7 @@ func (x interpreter) work(ctx context.Context, a *attempt, s *steps.Step) error 
 		s.ToolCall(id, "tool", word{text: a.word, asObject: true})
 	}
 	if a.Asks {
-		q := steps.Question{ID: a.Label, ToolCallID: a.Calls[0]}
-		if a.ExpiresMs > 0 {
-			q.ExpiresAt = time.Now().Add(millis(a.ExpiresMs))
-		}
-		if err := steps.Interrupt(ctx, q); err != nil {
+		if err := steps.Interrupt(ctx, questionOf(a.Instruction)); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ func termsAreInherited(c court) {
 			c.objects(s.ThreadID, "%v has the agent %q and %+v, and not %+v", s, s.Agent, s.Job, want)
 		}
 		sc := c.scheduleOf(s.ThreadID)
-		if sc == nil && s.ScheduledAt != 0 || sc != nil && !strings.HasPrefix(string(s.ThreadID), string(sc.id.RunAt(s.ScheduledAt))) {
+		if sc == nil && s.ScheduledAt != 0 || sc != nil && !isInquiry(s.RunID) && !strings.HasPrefix(string(s.ThreadID), string(sc.id.RunAt(s.ScheduledAt))) {
 			c.objects(s.ThreadID, "%v is scheduled at %d", s, s.ScheduledAt)
 		}
 	}

@@ -77,7 +77,8 @@ func (s *simulation) noteEnd(r *run) {
 	defer close(r.over)
 	s.read(r)
 	s.locked(func() {
-		if job := r.job; r.isChild() && r.status() == event.StatusWaiting {
+		tooLate := isInquiry(r.id) && r.last.CallerRunID == "" // the call had ended
+		if job := r.job; r.isChild() && r.status() == event.StatusWaiting && !tooLate {
 			s.act(func() { s.follow(r, job) })
 		}
 	})

@@ -195,3 +195,24 @@ func (s *simulation) runDrill() {
 	}
 	s.finish()
 }
+
+// rivalsOf returns the stays of the storm that had the run of a drill's stay. A run that the drill has created again has none,
+// because its epochs begin again.
+func (h *history) rivalsOf(s *stay) []*stay {
+	return where(h.original.stays, func(old *stay) bool {
+		return old.RunID == s.RunID && h.original.runs[s.RunID].changes[0].seen.line < h.original.backup.line
+	})
+}
+
+// wakeLostHosts lets the hosts of the storm go on, as if they had survived the restore, while this host has their run.
+func (x interpreter) wakeLostHosts() {
+	for _, old := range x.rivalsOf(x.stay) {
+		late := event.Event{Raw: []byte(`{"type":"CUSTOM","name":"late","value":1}`)}
+		_, appendErr := x.client.Append(x.ctx, event.Batch{Run: old.RunID, Epoch: &old.Epoch, Events: []event.Event{late}})
+		_, renewErr := x.client.Renew(x.ctx, old.RunID, old.Epoch, 0)
+		if appendErr == nil || renewErr == nil {
+			x.locked(func() { x.breaks("a restore fences old hosts", old.ThreadID, "%v goes on beside %v", old, x.stay) })
+		}
+		x.expect(old.ThreadID, appendErr, event.ErrFenced)
+	}
+}

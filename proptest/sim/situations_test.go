@@ -83,12 +83,12 @@ func situations() []situation {
 		{"a deferred child is skipped", inRun(func(_ *history, r *run) bool { return r.last.Skipped && r.last.DeferOn != 0 })},
 		{"the question of a child is approved", inAttempt(func(a *attempt) bool { return a.Answered && a.Caller != nil })},
 		{"a host gets a run after an id was forgotten", func(h *history) bool {
-			return slices.ContainsFunc(h.created, func(r *run) bool { return r.last.Epoch > event.EpochsPerCycle })
+			return slices.ContainsFunc(h.created, func(r *run) bool { return r.last.Epoch > event.EpochsPerCycle && !r.last.Epoch.Restored() })
 		}},
 		{"a question is approved again under retention", func(h *history) bool {
 			return h.retention && slices.ContainsFunc(h.answers, func(a *answer) bool { return a.again && a.err == nil })
 		}},
-		fault(killed), fault(paused), fault(drained), fault(stopped), acrossLevels,
+		fault(killed), fault(paused), fault(drained), fault(stopped), acrossLevels, repeatedQuestion,
 	}
 	for _, f := range nodeFaults {
 		if f.name != moved {
@@ -135,6 +135,9 @@ func situationsOfJobs() []situation {
 		{"a scheduled run has a child", inRun(func(h *history, r *run) bool { return r.isChild() && h.scheduleOf(r.thread) != nil })},
 		{"a drill repeats an effect", func(h *history) bool {
 			return h.drill != nil && slices.ContainsFunc(h.drill.attempts, func(a *attempt) bool { return len(h.attemptsOf(a.Label)) > 0 })
+		}},
+		{"a host with a lost lease writes in a drill", func(h *history) bool {
+			return h.drill != nil && slices.ContainsFunc(h.drill.stays, func(s *stay) bool { return len(h.drill.rivalsOf(s)) > 0 })
 		}},
 		fault(moved), fault("restarts"), fault("hands over"), acrossLevels,
 	}

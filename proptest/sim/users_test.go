@@ -149,6 +149,8 @@ func (s *simulation) follow(r *run, job *program.Job) {
 		case status == event.StatusWaiting && !isChild && roll(s.seed, "withdraw", job.Label).chance(0.1):
 			s.withdraw(d, r, job)
 			return
+		case status == event.StatusWaiting && isChild && s.inquire(r, job):
+			return
 		case status == event.StatusWaiting, answers > 0 && (status == event.StatusCancelled || failed && answers < 3 && d.chance(0.5)):
 			r, answers = s.approve(d, r.thread, job, answers > 0), answers+1
 		case failed && !isChild && tries < 4:

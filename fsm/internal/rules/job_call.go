@@ -73,6 +73,8 @@ func repeatQuestion(tx *transaction, r *stored.Run, replaced *stored.Interrupt) 
 	if err != nil || !asker.Asks() || asker.Agent() != r.Agent() || asker.Ordinal > r.Ordinal {
 		return err
 	}
+	r.ChangeDispatch(func(d *event.Dispatch) { inheritFrom(d, *asker.Dispatch) }) // r ends now, and its answer inherits from it
+	runChanged(tx, r)
 	return continueCall(tx, r, asker.SID)
 }
 

@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/proptest/sim/program"
+)
+
+// Some users do not answer a child at once. They write into its thread, and the agent asks the same question again.
+
+// inquiryMark is in the id of the run with such a message.
+const inquiryMark = "-inquiry"
+
+func isInquiry(id event.RunID) bool { return strings.Contains(string(id), inquiryMark) }
+
+// inquire reports whether the agent has asked again. The observer then lets the user follow that run.
+func (s *simulation) inquire(asker *run, job *program.Job) (asksAgain bool) {
+	if s.inTrial() || isInquiry(asker.id) || !roll(s.seed, "inquire", job.Label).chance(0.4) {
+		return false
+	}
+	id, terms := event.RunID(fmt.Sprint(job.Label, inquiryMark, s.words.Add(1))), s.terms[job]
+	s.note(asker.thread, fmt.Sprintf("the user inquires about %s with %s", job.Label, id), nil)
+	n := client.NewRun{RunID: id, ThreadID: asker.thread, OnBusy: "enqueue", Agent: terms.agent, KeepWaiting: true, Priority: terms.priority}
+	r, err := s.create(n, job, inputOf(job))
+	if s.expect(asker.thread, err); err != nil {
+		return false
+	}
+	select {
+	case <-r.over:
+	case <-time.After(3 * time.Second): // the inquiry is no child, so it cannot use the place that the caller keeps
+		s.cancelRun(id, asker.thread, time.Second)
+	}
+	select {
+	case <-r.over:
+	case <-s.ctx.Done():
+	}
+	s.locked(func() { asksAgain = r.status() == event.StatusWaiting })
+	return asksAgain
+}
+
+// questionOf returns what a step asks.
+func questionOf(it *program.Instruction) steps.Question {
+	q := steps.Question{ID: it.Label, ToolCallID: it.Calls[0]}
+	if it.ExpiresMs > 0 {
+		q.ExpiresAt = time.Now().Add(millis(it.ExpiresMs))
+	}
+	return q
+}
+
+func (x interpreter) askAgain(ctx context.Context) error {
+	return steps.Interrupt(ctx, questionOf(x.stay.job.Question()))
+}
+
+var repeatedQuestion = situation{"a call completes after a repeated question", inRun(func(h *history, r *run) bool {
+	return isInquiry(r.id) && r.status() == event.StatusWaiting && slices.ContainsFunc(h.outcomes, func(o *outcome) bool {
+		return o.Op == program.OpCall && o.value == r.job.Label
+	})
+})}
