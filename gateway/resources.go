@@ -68,7 +68,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	}
 	if cfg.Leases != nil {
 		all = append(all, &leases.API{
-			Leases: cfg.Leases, Runs: cfg.Reader, State: state, Log: log, Live: live, MinLease: cfg.MinLease, Skips: cfg.Skips,
+			Leases: cfg.Leases, Runs: cfg.Reader, State: state, Log: log, Live: live, Folds: folds, MinLease: cfg.MinLease, Skips: cfg.Skips,
 		})
 	}
 	if cfg.Claims != nil {
@@ -93,7 +93,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 		)
 	}
 	if cfg.Schedules != nil {
-		all = append(all, &schedules.API{Reader: cfg.Schedules, State: state, Log: log})
+		all = append(all, &schedules.API{Reader: cfg.Schedules, State: state, Log: log, Folds: folds})
 	}
 	if cfg.Finder != nil {
 		all = append(all, search.New(cfg.Finder, state))

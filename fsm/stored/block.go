@@ -119,3 +119,23 @@ func (st *Store) EachInBlock(p *Pointer, data []byte, from event.Offset, f func(
 	}
 	return nil
 }
+
+// UnpackedSize returns the memory that [Store.EachInBlock] needs for the largest record from an offset on.
+func (p *Pointer) UnpackedSize(data []byte, from event.Offset) (size int64) {
+	_, first, _ := p.BlockAt(from)
+	_ = eachSealed(StreamID(p.SID), first, data, func(_, sealed []byte, end event.Offset) error { // EachInBlock reports damage
+		if end > from {
+			size = max(size, unpackedSize(sealed))
+		}
+		return nil
+	})
+	return size
+}
+
+// LargeBytes returns the size of a block that a large record has made larger than usual, or else 0.
+func LargeBytes(b Block) int64 {
+	if b.Size <= maxBlockBytes {
+		return 0
+	}
+	return b.Size
+}

@@ -15,7 +15,12 @@ const MaxDecompressed = 256 << 20
 type packer struct {
 	enc *zstd.Encoder
 	dec *zstd.Decoder
+	// large has the slots for loading large segments. Otherwise each reader that waits for dec would hold a copy.
+	large chan struct{}
 }
+
+// decoders is how many values are decompressed at once.
+const decoders = 2
 
 func newPacker() (*packer, error) {
 	// Every node compresses every event. On recorded runs, the default level saves 3 % of the space, and takes up to 1.5
@@ -24,11 +29,11 @@ func newPacker() (*packer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("fsm: zstd: %w", err)
 	}
-	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(2), zstd.WithDecoderMaxMemory(MaxDecompressed))
+	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(decoders), zstd.WithDecoderMaxMemory(MaxDecompressed))
 	if err != nil {
 		return nil, fmt.Errorf("fsm: zstd: %w", err)
 	}
-	return &packer{enc, dec}, nil
+	return &packer{enc, dec, make(chan struct{}, decoders)}, nil
 }
 
 // compress appends the compressed form of b to dst.
@@ -38,4 +43,13 @@ func (p *packer) decompress(b []byte) ([]byte, error) { return p.dec.DecodeAll(b
 func (p *packer) close() {
 	p.dec.Close()
 	_ = p.enc.Close() // it has no writer to fail
+}
+
+// decompressedSize returns the size that the header of compressed data names, or 0.
+func decompressedSize(b []byte) int64 {
+	var h zstd.Header
+	if h.Decode(b) != nil {
+		return 0
+	}
+	return int64(min(h.FrameContentSize, MaxDecompressed))
 }

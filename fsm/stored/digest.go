@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"context"
 	"encoding/binary"
 
 	"github.com/cespare/xxhash/v2"
@@ -104,7 +105,7 @@ func (d *digester) records() error {
 }
 
 func (d *digester) log(sid StreamID, from, to event.Offset) error {
-	return eachSegment(d.txn, d.packer, sid, from, to, func(s segment) error {
+	return eachSegment(context.Background(), d.txn, d.packer, sid, from, to, func(s segment) error {
 		return s.each(s.first, func(r event.Record) bool {
 			if r.Offset >= from {
 				d.pair(offsetKey(KeySegment, sid, r.Offset), appendRecord(nil, r.Epoch, r.Time, r.Raw))

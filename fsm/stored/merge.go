@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/dgraph-io/badger/v4"
@@ -39,7 +40,7 @@ type merger struct {
 
 // all merges all segments of a run, and compares their chain with the head's.
 func (m *merger) all(txn *badger.Txn, tail event.Offset, chain uint64) error {
-	if err := eachSegment(txn, m.packer, m.sid, 0, tail, m.add); err != nil {
+	if err := eachSegment(context.Background(), txn, m.packer, m.sid, 0, tail, m.add); err != nil {
 		return err
 	}
 	if m.chain != chain {

@@ -2,6 +2,7 @@ package stored
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"math"
 
@@ -239,7 +240,7 @@ func (p *prover) orphan(sid StreamID) error {
 
 // chain checks that the segments with records [from, to) continue each other, and returns the last one.
 func (p *prover) chain(sid StreamID, from, to event.Offset) (last segment, err error) {
-	err = eachSegment(p.txn, p.packer, sid, from, to, func(s segment) error {
+	err = eachSegment(context.Background(), p.txn, p.packer, sid, from, to, func(s segment) error {
 		if last.count > 0 && (s.first != last.end() || s.before != last.after) {
 			return fmt.Errorf("%w: the segment at %d does not continue the chain", ErrDamaged, s.first)
 		}

@@ -153,6 +153,15 @@ type segment struct {
 
 func (s *segment) end() event.Offset { return s.first + event.Offset(s.count) }
 
+// unpackedSize returns the memory that decodeSegment needs for a segment with one record. The others are small.
+func unpackedSize(sealed []byte) int64 {
+	const header = 1 + 1 + 8 + 8
+	if len(sealed) < header || sealed[0] != segmentCompressed || sealed[1] != 1 {
+		return 0
+	}
+	return decompressedSize(sealed[header:])
+}
+
 // decodeSegment checks a stored segment's checksum and decodes it; records alias sealed unless
 // they were compressed.
 func decodeSegment(key, sealed []byte, p *packer) (segment, error) {

@@ -9,12 +9,13 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/badgerdb"
+	"github.com/runlog/runlog/internal/memory"
 )
 
 // EachStored reads records [from, to) from Badger; each must be there.
 func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset, f func(event.Record) bool) error {
 	next, more := from, true
-	err := eachSegment(v.Txn, v.Store.Packer, s, from, to, func(seg segment) error {
+	err := eachSegment(ctx, v.Txn, v.Store.Packer, s, from, to, func(seg segment) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -41,7 +42,7 @@ func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset
 var errEnough = errors.New("enough")
 
 // eachSegment calls f with the segments that hold records [from, to), which must be consecutive.
-func eachSegment(txn *badger.Txn, p *packer, s StreamID, from, to event.Offset, f func(segment) error) error {
+func eachSegment(ctx context.Context, txn *badger.Txn, p *packer, s StreamID, from, to event.Offset, f func(segment) error) error {
 	if from >= to {
 		return nil
 	}
@@ -51,11 +52,7 @@ func eachSegment(txn *badger.Txn, p *packer, s StreamID, from, to event.Offset, 
 	}
 	next := from
 	take := func(item *badger.Item) error {
-		sealed, err := badgerdb.Sealed(txn, item)
-		if err != nil {
-			return fmt.Errorf("read segment: %w", err)
-		}
-		seg, err := decodeSegment(item.Key(), sealed, p)
+		seg, err := loadSegment(ctx, txn, item, p)
 		if err != nil {
 			return err
 		}
@@ -95,6 +92,28 @@ func eachSegment(txn *badger.Txn, p *packer, s StreamID, from, to event.Offset, 
 		return missingRecord(s, next)
 	}
 	return nil
+}
+
+// loadSegment reads a segment, after the request of ctx has got memory for it.
+func loadSegment(ctx context.Context, txn *badger.Txn, item *badger.Item, p *packer) (segment, error) {
+	size := item.ValueSize()
+	if size > memory.SmallBytes {
+		if err := memory.Reserve(ctx, memory.Need{Bytes: size}); err != nil {
+			return segment{}, err
+		}
+		p.large <- struct{}{}
+		defer func() { <-p.large }()
+	}
+	sealed, err := badgerdb.Sealed(txn, item)
+	if err != nil {
+		return segment{}, fmt.Errorf("read segment: %w", err)
+	}
+	if size <= memory.SmallBytes { // with a slot of p.large, it must not wait
+		if err := memory.Reserve(ctx, memory.Need{Bytes: unpackedSize(sealed)}); err != nil {
+			return segment{}, err
+		}
+	}
+	return decodeSegment(item.Key(), sealed, p)
 }
 
 func missingRecord(s StreamID, at event.Offset) error {

@@ -119,15 +119,15 @@ func encodeAnswer(runs []claimedRun, rest any) (parts [][]byte, err error) {
 // the messages if those before the input have more than messageBytes.
 func (api *API) addBeginning(ctx context.Context, r *claimedRun, most, messageBytes int) bool {
 	first := cmp.Or(r.FirstRunID, r.RunID) // a retry begins as its first run did
-	page, err := api.Runs.Records(ctx, first, 0, 1, 1)
-	if err != nil || len(page.Records) == 0 {
-		return false
-	}
+	var page event.Page
 	input, messages := []byte("{}"), []byte(nil)
-	if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.IsObject() {
-		input = []byte(given.Raw)
-	}
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
+	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
+		if page, err = api.Runs.Records(ctx, first, 0, 1, 1); err != nil || len(page.Records) == 0 {
+			return nil, cmp.Or(err, event.ErrOffsetOutOfRange)
+		}
+		if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.IsObject() {
+			input = []byte(given.Raw)
+		}
 		branch, release, err := api.Runs.BranchTranscript(ctx, first, 1)
 		if err != nil {
 			return nil, err

@@ -123,7 +123,10 @@ func (a *answering) reserve(ctx context.Context, need memory.Need) error {
 	case a.folds.waiting <- struct{}{}:
 		a.leave()
 		a.slot = a.folds.waiting
-	default: // it waits in its own slot
+	default: // it waits in its own slot, or with the bytes that it has
+		if a.slot == nil && a.reserved == 0 {
+			return response.ErrOverloaded
+		}
 	}
 	err := a.resize(ctx, share{copies * need.Bytes, need.Remote})
 	if err == nil {

@@ -3,6 +3,10 @@ package flow
 import (
 	"bytes"
 	"sync"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/event"
 )
 
 // SendLarge sends an event that is too large to copy for each reader: first head, then the event, then end.
@@ -24,6 +28,23 @@ func (w *Writer) SendLarge(head, raw, end []byte, flatten func([]byte)) error {
 		*buf, raw = (*buf)[:0], raw[n:]
 	}
 	return w.send(end)
+}
+
+// AppendEvent appends the event of a record to buf, which is the next part of an answer. If the event is too large to copy for each
+// reader, it writes buf and the shared copy instead, and removes the event from the record. log names the run or stream.
+func (l *Live) AppendEvent(c *gin.Context, buf *[]byte, log string, r *event.Record) error {
+	if len(r.Raw) <= ChunkBytes {
+		*buf = append(*buf, r.Raw...)
+		return nil
+	}
+	raw, free := l.Share(r.Offset.String()+" page "+log, r.Raw)
+	defer free()
+	r.Raw = nil
+	if err := l.Write(c, *buf); err != nil {
+		return err
+	}
+	*buf = (*buf)[:0]
+	return l.Write(c, raw)
 }
 
 // largeEvents holds the large events that are being sent. Readers of the same run share one copy, no matter

@@ -20,6 +20,7 @@ type API struct {
 	State    *replica.State
 	Log      replica.Log
 	Live     *flow.Live
+	Folds    *flow.Folds
 	MinLease time.Duration // the shortest lease that clients can request
 	Skips    Skips
 }
@@ -30,5 +31,5 @@ func (api *API) Routes(route request.Router) {
 	(&leaseAPI{grants, api.Leases, api.Runs, Clock{api.Leases, api.Skips}}).Routes(route)
 	(&lockAPI{grants, api.Leases}).Routes(route)
 	(&holderAPI{api.Leases, api.State, api.Log, api.MinLease}).Routes(route)
-	(&cancelAPI{api.State, api.Log, Clock{Leases: api.Leases}}).Routes(route)
+	(&cancelAPI{api.State, api.Log, Clock{Leases: api.Leases}, api.Folds}).Routes(route)
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
-	"github.com/runlog/runlog/gateway/response"
 )
 
 // Limits and defaults of a cancel request.
@@ -24,6 +24,7 @@ type cancelAPI struct {
 	replica *replica.State
 	log     replica.Log
 	leases  Clock
+	folds   *flow.Folds
 }
 
 // Routes registers the handlers of this resource.
@@ -61,12 +62,14 @@ func (api *cancelAPI) cancelRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	run, err := api.replica.Written(c.Request.Context(), res)
-	if err != nil {
-		run = res.Run // the questions of an archived run are cancelled, also if its last event cannot be read
-	}
-	api.leases.Show(run)
-	return response.Value(c, http.StatusAccepted, run)
+	return api.folds.Value(c, http.StatusAccepted, func(ctx context.Context) (any, error) {
+		run, err := api.replica.Written(ctx, res)
+		if err != nil {
+			run = res.Run // the questions of an archived run are cancelled, also if its last event cannot be read
+		}
+		api.leases.Show(run)
+		return run, nil
+	})
 }
 
 // checkCleanup lets only writers cancel a deferred child. Otherwise a page could prevent the cleanup after its own run.

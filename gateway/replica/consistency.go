@@ -178,7 +178,7 @@ func behind(ctx context.Context, err error) error {
 }
 
 // Written returns the run from the result of a write, and adds the fields that come from its terminal event. A
-// result does not have them, and only an ended run needs them. The only errors are those of the archive.
+// result does not have them, and only an ended run needs them. The only errors are those of the archive and of the memory budget.
 func (s *State) Written(ctx context.Context, res event.Result) (*event.Run, error) {
 	run := res.Run
 	if run == nil || !run.Ended || s.Reach(ctx, res.Index) != nil {
@@ -187,7 +187,7 @@ func (s *State) Written(ctx context.Context, res event.Result) (*event.Run, erro
 	switch full, err := s.Runs.Run(ctx, run.RunID); {
 	case err == nil:
 		return &full, nil
-	case response.IsArchive(err):
+	case response.IsArchive(err), errors.Is(err, response.ErrOverloaded):
 		return nil, err
 	}
 	return run, nil

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -81,23 +82,21 @@ func (api *API) getRun(c *gin.Context) error {
 	if err := api.awaitEnd(c, id, at); err != nil {
 		return err
 	}
-	ctx := c.Request.Context()
-	var run event.Run
-	err = api.State.Prove(ctx, func() (err error) {
-		if at != nil {
-			run, err = api.Reader.RunAt(ctx, id, *at)
-		} else {
-			run, err = api.presentRun(ctx, id)
+	return api.Folds.Value(c, http.StatusOK, func(ctx context.Context) (any, error) {
+		var run event.Run
+		err := api.State.Prove(ctx, func() (err error) {
+			if at != nil {
+				run, err = api.Reader.RunAt(ctx, id, *at)
+			} else {
+				run, err = api.presentRun(ctx, id)
+			}
+			return err
+		})
+		if at == nil && err == nil {
+			api.Leases.Show(&run)
 		}
-		return err
+		return &run, err
 	})
-	if err != nil {
-		return err
-	}
-	if at == nil {
-		api.Leases.Show(&run)
-	}
-	return response.Value(c, http.StatusOK, &run)
 }
 
 // awaitEnd waits until the run has ended, but only as long as the parameter waitMs allows.
@@ -183,13 +182,22 @@ func (api *API) listRuns(c *gin.Context) error {
 	if err := api.State.Settle(ctx, "", fresh); err != nil {
 		return err
 	}
+	answer := api.Folds.Value
+	if sel.Summary {
+		answer = api.Folds.FoldedValue
+	}
+	return answer(c, http.StatusOK, func(ctx context.Context) (any, error) { return api.runPage(ctx, sel, filter) })
+}
+
+// runPage reads one page of a list.
+func (api *API) runPage(ctx context.Context, sel event.RunQuery, filter func(*event.Run) bool) (_ *event.RunPage, err error) {
 	var page event.RunPage
 	page.Runs, page.NextCursor, err = access.Filtered(sel.Limit, sel.Cursor, filter, func(limit int, cursor string) ([]event.Run, string, error) {
 		sel.Limit, sel.Cursor = limit, cursor
 		return api.Reader.Runs(ctx, sel)
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if page.Runs == nil {
 		page.Runs = []event.Run{}
@@ -198,11 +206,9 @@ func (api *API) listRuns(c *gin.Context) error {
 		page.Runs[i].Open = nil
 	}
 	if sel.Summary {
-		if err := api.addSummaries(ctx, page.Runs); err != nil {
-			return err
-		}
+		err = api.addSummaries(ctx, page.Runs)
 	}
-	return response.Value(c, http.StatusOK, &page)
+	return &page, err
 }
 
 // runFilter returns which runs of a list the caller may see. Somebody who may read a thread may list its runs.
@@ -240,20 +246,21 @@ func (api *API) patchRun(c *gin.Context) error {
 	if obj.Err != nil {
 		return obj.Err
 	}
-	// The answer needs the terminal event. If the archive cannot give it, the request must fail before it writes.
-	ctx := c.Request.Context()
-	if _, err := api.Reader.Run(ctx, id); response.IsArchive(err) {
-		return err
-	}
-	res, err := api.Log.Write(c, event.PatchRun{Run: id, Epoch: (*event.Epoch)(epoch), Patch: patch, Retain: retain})
-	if err != nil {
-		return err
-	}
-	run, err := api.State.Written(ctx, res)
-	if err != nil {
-		return response.AfterWrite(err)
-	}
-	return response.Value(c, http.StatusOK, run)
+	return api.Folds.Value(c, http.StatusOK, func(ctx context.Context) (any, error) {
+		// The answer needs the terminal event. Without the archive or the memory for it, the request must fail before it writes.
+		if _, err := api.Reader.Run(ctx, id); response.IsArchive(err) || errors.Is(err, response.ErrOverloaded) {
+			return nil, err
+		}
+		res, err := api.Log.Write(c, event.PatchRun{Run: id, Epoch: (*event.Epoch)(epoch), Patch: patch, Retain: retain})
+		if err != nil {
+			return nil, err
+		}
+		run, err := api.State.Written(ctx, res)
+		if err != nil {
+			return nil, response.AfterWrite(err)
+		}
+		return run, nil
+	})
 }
 
 // deleteRun is DELETE /v1/runs/{runId}.

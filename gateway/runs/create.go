@@ -94,13 +94,15 @@ func (api *API) answerCreation(c *gin.Context, res event.Result) error {
 	if res.Created {
 		status = http.StatusCreated
 	}
-	run, err := api.State.Written(c.Request.Context(), res)
-	if err != nil {
-		return err // the run had ended before, so nothing has changed
-	}
-	c.Writer.Header().Set("Location", "/v1/runs/"+url.PathEscape(string(run.RunID)))
-	api.Leases.Show(run)
-	return response.Value(c, status, createdRun{run, res.Created, api.Leases.Skipped(run)})
+	return api.Folds.Value(c, status, func(ctx context.Context) (any, error) {
+		run, err := api.State.Written(ctx, res)
+		if err != nil {
+			return nil, err // the run had ended before, so nothing has changed
+		}
+		c.Writer.Header().Set("Location", "/v1/runs/"+url.PathEscape(string(run.RunID)))
+		api.Leases.Show(run)
+		return createdRun{run, res.Created, api.Leases.Skipped(run)}, nil
+	})
 }
 
 // parseCreate reads the request object. Values that would differ between two nodes, such as a new id, are

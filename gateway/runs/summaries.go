@@ -17,18 +17,12 @@ func (api *API) addSummaries(ctx context.Context, runs []event.Run) error {
 	if api.Summaries == nil {
 		return nil
 	}
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { // for the limit on folds
-		for i := range runs {
-			summary, err := api.Summaries.RunSummary(ctx, runs[i].RunID)
-			if err != nil {
-				return nil, err
-			}
-			runs[i].Summary = &summary
+	for i := range runs {
+		summary, err := api.Summaries.RunSummary(ctx, runs[i].RunID)
+		if err != nil {
+			return err
 		}
-		return nil, nil
-	})
-	if err == nil {
-		free()
+		runs[i].Summary = &summary
 	}
-	return err
+	return nil
 }

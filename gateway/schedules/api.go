@@ -1,6 +1,7 @@
 package schedules
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 
@@ -8,9 +9,11 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -19,6 +22,7 @@ type API struct {
 	Reader Reader
 	State  *replica.State
 	Log    replica.Log
+	Folds  *flow.Folds
 }
 
 // Reader has the schedules of a node's own state. fsm.Machine implements it. All methods can be called from any goroutine.
@@ -62,7 +66,13 @@ func (api *API) list(c *gin.Context) error {
 	if err := api.State.Freshen(ctx); err != nil {
 		return err
 	}
-	return response.Value(c, http.StatusOK, api.Reader.Schedules(prefix, cursor, limit, shown))
+	return api.Folds.Value(c, http.StatusOK, func(ctx context.Context) (any, error) {
+		page, size := api.Reader.Schedules(prefix, cursor, limit, shown), 0
+		for i := range page.Schedules {
+			size += len(page.Schedules[i].Input) + len(page.Schedules[i].Metadata)
+		}
+		return page, memory.Keep(ctx, size)
+	})
 }
 
 // get is GET /v1/schedules/{scheduleId}.

@@ -49,16 +49,22 @@ func (r *reads) writeOn(c *gin.Context, s stream, v *event.Stream, from event.Of
 func (r *reads) writePart(c *gin.Context, v *event.Stream, messages []event.Record, first, last bool) error {
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)
-	*buf = appendMessages(*buf, v.ContentType, messages)
-	part := *buf
-	if v.ContentType == event.JSONContentType { // all parts together are one JSON array
-		if !first {
-			part[0] = ','
+	isJSON := v.ContentType == event.JSONContentType // all parts together are one JSON array
+	if isJSON && first {
+		*buf = append(*buf, '[')
+	}
+	for i := range messages {
+		if isJSON && (i > 0 || !first) {
+			*buf = append(*buf, ',')
 		}
-		if !last {
-			part = part[:len(part)-1]
+		if err := r.live.AppendEvent(c, buf, string(v.Generation), &messages[i]); err != nil {
+			return err
 		}
 	}
+	if isJSON && last {
+		*buf = append(*buf, ']')
+	}
+	clear(messages) // a write can take long, and needs only the encoded bytes
 	r.live.EventsRead.Add(float64(len(messages)))
-	return r.live.Write(c, part)
+	return r.live.Write(c, *buf)
 }

@@ -151,15 +151,17 @@ func (r *reads) writeMessages(c *gin.Context, v *event.Stream, from event.Offset
 	if !r.showMessages(c, v, from, page.After(from), page) {
 		return nil
 	}
-	buf := flow.NewChunk()
-	defer flow.FreeChunk(buf)
-	*buf = appendMessages(*buf, v.ContentType, page.Messages)
-	r.live.EventsRead.Add(float64(len(page.Messages)))
-	page.Messages = nil // a write can take long, and needs only the encoded bytes
-	c.Writer.Header()["Content-Length"] = []string{strconv.Itoa(len(*buf))}
+	size := 0
+	for i := range page.Messages {
+		size += len(page.Messages[i].Raw)
+	}
+	if v.ContentType == event.JSONContentType {
+		size += len("[]") + max(0, len(page.Messages)-1)
+	}
+	c.Writer.Header()["Content-Length"] = []string{strconv.Itoa(size)}
 	defer flow.RestoreDeadline(c)
 	c.Writer.WriteHeader(http.StatusOK)
-	_ = r.live.Write(c, *buf) // the client may be gone
+	_ = r.writePart(c, v, page.Messages, true, true) // the client may be gone
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -108,6 +109,9 @@ func (t *tail) pump(ctx context.Context) (event.StreamPage, error) {
 		return page, err
 	}
 	n := len(page.Messages)
+	if n > 1 && len(page.Messages[n-1].Raw) > pageBytes { // it comes alone in the next page, so that its readers share it
+		page.Messages, n = slices.Delete(page.Messages, n-1, n), n-1
+	}
 	closed := page.Closed && t.from+event.Offset(n) == page.Tail
 	t.from = page.After(t.from)
 	if n == 0 && t.begun && !closed {

@@ -68,12 +68,16 @@ func appendEnvelopeLine(dst []byte, r *event.Record) []byte {
 
 // AppendEnvelope appends the event with its offset, epoch and time. The event keeps its original bytes.
 func AppendEnvelope(dst []byte, r *event.Record) []byte {
+	return append(append(beginEnvelope(dst, r), r.Raw...), '}')
+}
+
+// beginEnvelope appends the part of an envelope before its event.
+func beginEnvelope(dst []byte, r *event.Record) []byte {
 	dst = append(dst, `{"offset":`...)
 	dst = response.AppendOffset(dst, r.Offset)
 	dst = append(dst, `,"epoch":`...)
 	dst = strconv.AppendUint(dst, uint64(r.Epoch), 10)
 	dst = append(dst, `,"time":`...)
 	dst = strconv.AppendInt(dst, int64(r.Time), 10)
-	dst = append(dst, `,"event":`...)
-	return append(append(dst, r.Raw...), '}')
+	return append(dst, `,"event":`...)
 }

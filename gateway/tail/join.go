@@ -148,7 +148,7 @@ func (t *tail) addJoined(buf *[]byte, r event.Record, events [][]byte) error {
 			if err := t.flush(buf); err != nil {
 				return err
 			}
-			return t.sendLarge(r)
+			return t.sendLarge(nil, r)
 		}
 	}
 	return nil

@@ -125,7 +125,7 @@ func (n *newest) upTo(ctx context.Context, reader Reader, version uint64, from e
 	if errors.Is(err, event.ErrOffsetOutOfRange) {
 		return nil, nil // the state was replaced, and the new one is still behind
 	}
-	if err != nil || len(page.Records) > 0 && flow.IsLarge(len(page.Records), page.Records[0].Raw) {
+	if err != nil || len(page.Records) > 0 && flow.IsLarge(1, page.Records[len(page.Records)-1].Raw) {
 		return nil, err
 	}
 	next := &span{version: version, tail: page.Tail, ended: page.Ended, first: s.first, ends: s.ends, text: s.text}

@@ -66,13 +66,18 @@ func (api *API) writePage(c *gin.Context, sel selection, p event.Page) {
 	for {
 		for i := range p.Records {
 			if r := &p.Records[i]; !sel.withoutRecords || !event.IsStepRecord(r.Raw) {
-				*buf, comma = AppendEnvelope(append(*buf, comma...), r), ","
+				before := len(*buf)
+				*buf = beginEnvelope(append(*buf, comma...), r)
+				size += len(*buf) - before + len(r.Raw) + len("}")
+				if api.Live.AppendEvent(c, buf, string(sel.run), r) != nil {
+					return
+				}
+				*buf, comma = append(*buf, '}'), ","
 			}
 			next++
 		}
 		api.Live.EventsRead.Add(float64(len(p.Records)))
 		left -= len(p.Records)
-		size += len(*buf)
 		if len(p.Records) == 0 || next >= p.Tail || left == 0 || size >= maxPageBytes {
 			break
 		}

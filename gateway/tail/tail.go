@@ -247,22 +247,27 @@ func (t *tail) sendRecords(ctx context.Context, page *event.Page) error {
 	if t.client != nil {
 		return t.sendJoined(ctx, records)
 	}
-	if flow.IsLarge(len(records), records[0].Raw) {
-		return t.sendLarge(records[0])
-	}
 	buf := flow.NewChunk()
 	defer flow.FreeChunk(buf)
 	for i := range records {
+		if i == len(records)-1 && flow.IsLarge(1, records[i].Raw) { // a large event ends its page
+			return t.sendLarge(*buf, records[i])
+		}
 		*buf = t.frame.append(*buf, &records[i])
 	}
 	return t.Send(*buf)
 }
 
-// sendLarge writes a record that is too large to copy for each reader.
-func (t *tail) sendLarge(r event.Record) error {
+// sendLarge writes the encoded events in before, and then a record that is too large to copy for each reader.
+func (t *tail) sendLarge(before []byte, r event.Record) error {
 	raw, free := t.Live.Share(LargeName(t.sel.run, r.Offset), r.Raw)
 	defer free()
 	head, end := t.frame.around(r)
+	if len(before) > 0 {
+		if err := t.Send(before); err != nil {
+			return err
+		}
+	}
 	return t.SendLarge(head, raw, end, sse.Flatten)
 }
 

@@ -321,32 +321,35 @@ func (api *API) listThreads(c *gin.Context) error {
 		Threads    []event.ThreadSummary `json:"threads"`
 		NextCursor string                `json:"nextCursor,omitempty"`
 	}
-	ctx := c.Request.Context()
-	prefix, shown, err := threadFilter(access.Of(ctx), prefix)
+	prefix, shown, err := threadFilter(access.Of(c.Request.Context()), prefix)
 	if err != nil {
 		return err
 	}
-	page.Threads, page.NextCursor, err = access.Filtered(limit, cursor, shown, func(limit int, cursor string) ([]event.ThreadSummary, string, error) {
-		filter.Prefix = prefix
-		return api.Threads.FilterThreads(ctx, filter, limit, cursor)
-	})
-	if err != nil {
-		return err
-	}
-	if page.Threads == nil {
-		page.Threads = []event.ThreadSummary{}
-	}
-	for i := range page.Threads {
-		if page.Threads[i].ActiveRuns == nil {
-			page.Threads[i].ActiveRuns = []event.RunID{}
-		}
-	}
+	answer := api.Folds.Value
 	if summary {
-		if err := api.addSummaries(ctx, page.Threads); err != nil {
-			return err
-		}
+		answer = api.Folds.FoldedValue
 	}
-	return response.Value(c, http.StatusOK, &page)
+	return answer(c, http.StatusOK, func(ctx context.Context) (_ any, err error) {
+		page.Threads, page.NextCursor, err = access.Filtered(limit, cursor, shown, func(limit int, cursor string) ([]event.ThreadSummary, string, error) {
+			filter.Prefix = prefix
+			return api.Threads.FilterThreads(ctx, filter, limit, cursor)
+		})
+		if err != nil {
+			return nil, err
+		}
+		if page.Threads == nil {
+			page.Threads = []event.ThreadSummary{}
+		}
+		for i := range page.Threads {
+			if page.Threads[i].ActiveRuns == nil {
+				page.Threads[i].ActiveRuns = []event.RunID{}
+			}
+		}
+		if summary {
+			err = api.addSummaries(ctx, page.Threads)
+		}
+		return &page, err
+	})
 }
 
 // threadFilter returns the prefix of the threads that the caller may see, and which of them it may see.

@@ -25,18 +25,12 @@ func (api *API) addSummaries(ctx context.Context, threads []event.ThreadSummary)
 	if api.Summaries == nil {
 		return nil
 	}
-	free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { // for the limit on folds
-		g, ctx := errgroup.WithContext(ctx)
-		g.SetLimit(summariesAtOnce)
-		for i := range threads {
-			g.Go(func() error { return api.addSummary(ctx, &threads[i]) })
-		}
-		return nil, g.Wait()
-	})
-	if err == nil {
-		free()
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(summariesAtOnce)
+	for i := range threads {
+		g.Go(func() error { return api.addSummary(ctx, &threads[i]) })
 	}
-	return err
+	return g.Wait()
 }
 
 // addSummary runs outside the handler's goroutine, where a panic would end the node. So it returns a panic as an error.

@@ -1,6 +1,9 @@
 package memory
 
-import "context"
+import (
+	"context"
+	"sync/atomic"
+)
 
 // Need describes the data from which a request is about to compute its answer.
 type Need struct {
@@ -15,16 +18,33 @@ const SmallBytes = 1 << 20
 
 type budgetKey struct{}
 
+// budget belongs to one request.
+type budget struct {
+	reserve func(context.Context, Need) error
+	kept    atomic.Int64
+}
+
 // WithBudget returns a context in which [Reserve] calls reserve.
 func WithBudget(ctx context.Context, reserve func(context.Context, Need) error) context.Context {
-	return context.WithValue(ctx, budgetKey{}, reserve)
+	return context.WithValue(ctx, budgetKey{}, &budget{reserve: reserve})
 }
 
 // Reserve waits until the request of ctx has memory for the data. After an error, the caller must not read them. The needs of one
 // request do not add up: the largest one counts. Without a budget, Reserve does nothing.
 func Reserve(ctx context.Context, need Need) error {
-	if reserve, ok := ctx.Value(budgetKey{}).(func(context.Context, Need) error); ok && need.Bytes > SmallBytes {
-		return reserve(ctx, need)
+	if need.Bytes <= SmallBytes {
+		return nil
+	}
+	if b, ok := ctx.Value(budgetKey{}).(*budget); ok {
+		return b.reserve(ctx, need)
+	}
+	return nil
+}
+
+// Keep is [Reserve] for one of many values in an answer. Their sizes add up.
+func Keep(ctx context.Context, bytes int) error {
+	if b, ok := ctx.Value(budgetKey{}).(*budget); ok {
+		return Reserve(ctx, Need{Bytes: b.kept.Add(int64(bytes))})
 	}
 	return nil
 }

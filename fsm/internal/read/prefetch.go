@@ -8,6 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/memory"
 )
 
 // One prefetch reads at most this many blocks, and about this many bytes.
@@ -122,6 +123,9 @@ func (w *wantedEvents) add(ctx context.Context, r *stored.Run, log state.LogRead
 
 func (e wantedEvent) read(ctx context.Context) error {
 	rec, err := e.Record(ctx, e.offset)
+	if err == nil {
+		err = memory.Keep(ctx, len(rec.Raw))
+	}
 	if err == nil {
 		e.use(rec.Raw)
 	}

@@ -2,6 +2,7 @@ package read
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/memory"
 )
 
 // Runs lists runs in order of creation, the newest first if q does not say otherwise. A page shows one moment. If a run
@@ -55,6 +57,7 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 	}
 	defer l.Close()
 	var last stored.StreamID
+	var noMemory error
 	err = l.each(ctx, func(r *stored.Run) bool {
 		if !matches(r, &q) || among != nil && among[r.ID] != r.Epoch {
 			return true
@@ -69,10 +72,10 @@ func (rd *RunReader) list(ctx context.Context, q event.RunQuery, among map[event
 		}
 		v.Open = nil
 		runs = append(runs, *v)
-		last = r.SID
-		return true
+		last, noMemory = r.SID, memory.Keep(ctx, len(v.Metadata))
+		return noMemory == nil
 	})
-	if err == nil {
+	if err = cmp.Or(err, noMemory); err == nil {
 		err = showPending(rd.state, runs)
 	}
 	return runs, next, rd.state.NoteDamage(err)

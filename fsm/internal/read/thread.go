@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/memory"
 )
 
 // ThreadReader returns the state of threads, lists them, and reads their events run by run. Each answer shows this
@@ -165,6 +166,9 @@ func (t *ThreadMoment) viewRuns(ctx context.Context, runs []*stored.Run) (views 
 		v := &views[i]
 		*v = *viewOf(t.state, r)
 		v.Open = nil
+		if err := memory.Keep(ctx, len(v.Metadata)); err != nil {
+			return nil, err
+		}
 		if pending.show(v); v.Ended {
 			if err := t.want(ctx, r.SID, r.Terminal, func(raw []byte) { fillTerminal(v, raw) }); err != nil {
 				return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/memory"
 )
 
 // maxCandidates is how many threads or runs a filter takes from an index. If it has more, a page is sooner full by reading the
@@ -52,6 +53,9 @@ func filterThreads(ctx context.Context, s *state.State, f *event.ThreadFilter, l
 				return page, "", nil
 			}
 			wanted, err := completeThread(s, f, &t)
+			if wanted && err == nil {
+				err = memory.Keep(ctx, len(t.Metadata))
+			}
 			switch {
 			case err != nil:
 				return nil, "", err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/memory"
 )
 
 // How a read gets records that are only in the archive. While a view is open, Badger keeps all data that is removed. So
@@ -107,11 +108,17 @@ func (s *LogRead) eachArchived(ctx context.Context, from, to event.Offset, f fun
 	s.Pause()
 	for more := true; more && from < to; {
 		block, _, _ := s.Pointer.BlockAt(from)
+		if err := memory.Reserve(ctx, memory.Need{Bytes: stored.LargeBytes(block), Remote: true}); err != nil {
+			return err
+		}
 		contents, err := s.State.ReadBlocks(ctx, s.Store, []stored.Block{block})
 		if errors.Is(err, event.ErrArchiveDamaged) {
 			if err = s.followPointer(err); err == nil {
 				continue
 			}
+		}
+		if err == nil {
+			err = memory.Reserve(ctx, memory.Need{Bytes: s.Pointer.UnpackedSize(contents[0], from), Remote: true})
 		}
 		if err != nil {
 			return err

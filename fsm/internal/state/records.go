@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/memory"
 )
 
 // LogRead gives access to a log's records before tail, as of one moment. Records that are deleted later can still be
@@ -68,6 +69,9 @@ func (s *LogRead) eachWhole(ctx context.Context, from event.Offset, f func(event
 			r, n := stored.ReadRecord(c.Record(i))
 			if n == 0 {
 				return fmt.Errorf("%w: record %d of log %s in memory", stored.ErrDamaged, next, s.SID)
+			}
+			if err := memory.Reserve(ctx, memory.Need{Bytes: int64(n)}); err != nil { // for the copies in an answer
+				return err
 			}
 			r.Offset = next
 			take(r)

@@ -58,11 +58,11 @@ var parts = map[string][]string{
 	"fsm/badgerdb": {},
 	"fsm/index":    {"event", "event/encoding", "projection/words", "internal/durable"},
 	"fsm/upkeep":   {"event", "fsm/badgerdb", "fsm/stored"},
-	"fsm/stored":   {"event", "event/encoding", "event/places", "projection", "fsm/badgerdb", "internal/durable"},
+	"fsm/stored":   {"event", "event/encoding", "event/places", "projection", "fsm/badgerdb", "internal/durable", "internal/memory"},
 
-	"fsm/internal/state":       {"event", "fsm/badgerdb", "fsm/stored"},
+	"fsm/internal/state":       {"event", "fsm/badgerdb", "fsm/stored", "internal/memory"},
 	"fsm/internal/rules":       {"event", "projection", "fsm/badgerdb", "fsm/stored", "fsm/internal/state"},
-	"fsm/internal/read":        {"event", "projection", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable"},
+	"fsm/internal/read":        {"event", "projection", "fsm/badgerdb", "fsm/index", "fsm/stored", "fsm/upkeep", "fsm/internal/state", "internal/timetable", "internal/memory"},
 	"fsm/internal/project":     {"event", "projection", "projection/earlier", "fsm/stored", "fsm/internal/read", "fsm/internal/state", "internal/memory"},
 	"fsm/internal/search":      {"event", "projection", "projection/words", "fsm/index", "fsm/stored", "fsm/internal/read", "fsm/internal/state"},
 	"fsm/internal/machinetest": {"event", "fsm", "fsm/internal/state"},
@@ -95,7 +95,7 @@ var parts = map[string][]string{
 	"gateway/known":      {},
 
 	"gateway/response": {"event", "raftlog", "internal/rawjson"},
-	"gateway/flow":     {"gateway/response", "internal/detour", "internal/memory", "internal/socket", "internal/sse"},
+	"gateway/flow":     {"gateway/response", "internal/detour", "internal/memory", "internal/socket", "internal/sse", "event", "internal/rawjson"},
 	"gateway/request":  {"event", "event/scan", "gateway/response", "gateway/flow", "internal/detour", "internal/socket"},
 	"gateway/access":   {"event", "event/scan", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},

@@ -1,0 +1,57 @@
+package flow
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/memory"
+	"github.com/runlog/runlog/internal/rawjson"
+)
+
+// smallValueBytes is the size of an answer of [Folds.Value] that needs no share of the budget.
+const smallValueBytes = 128 << 10
+
+// Value answers with the JSON of a value that is usually small, but can be large, such as a run with its result. read must use the
+// context that it gets. Value takes no slot, so a small answer never waits for folds.
+func (f *Folds) Value(c *gin.Context, status int, read func(context.Context) (any, error)) error {
+	ctx, a := c.Request.Context(), &answering{folds: f, deadline: time.Now().Add(f.wait)}
+	defer a.free()
+	defer a.end()
+	b, err := marshal(read(memory.WithBudget(ctx, a.reserve)))
+	if err == nil && (len(b) > smallValueBytes || a.reserved > 0) {
+		if size := (share{bytes: int64(cap(b))}); c.Request.Method == http.MethodGet {
+			err = a.resize(ctx, size)
+		} else {
+			f.Answers.try(&a.share, size) // an error would say that nothing was written
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return response.JSON(c, status, b)
+}
+
+// FoldedValue is [Folds.Value] for a value that needs folds, and thus a slot.
+func (f *Folds) FoldedValue(c *gin.Context, status int, read func(context.Context) (any, error)) error {
+	var b []byte
+	free, err := f.Answer(c.Request.Context(), func(ctx context.Context) (_ []byte, err error) {
+		b, err = marshal(read(ctx))
+		return b, err
+	})
+	if err != nil {
+		return err
+	}
+	defer free()
+	return response.JSON(c, status, b)
+}
+
+func marshal(v any, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	return rawjson.Marshal(v)
+}
