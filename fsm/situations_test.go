@@ -93,6 +93,13 @@ func situations(t tb) []situation {
 		commands: slices.Concat(childAsks, commands{waitForChild}, asksAgain("other"), commands{look("main")}),
 		want:     "waits for host", since: event.LevelLifetimes, before: "waits for calls",
 	}, {
+		name: "a call ends when one question is replaced and the other one is deleted",
+		commands: slices.Concat(childAsks, commands{
+			event.CreateRun{Run: "first", Thread: thread, Started: approves("q")}, batch(t, "first", asks("o", "p")),
+			event.CreateRun{Run: "second", Thread: thread, Started: approves("p")}, batch(t, "second", asks("q")), waitForChild,
+		}, asksAgain("other"), commands{event.DeleteRun{Run: "first"}, look("main")}),
+		want: "waits for host", since: event.LevelLifetimes, before: "waits for calls",
+	}, {
 		name: "a restore fences the epoch that comes next in its backup",
 		commands: commands{
 			event.Refound{ClusterID: "restored"}, event.LeaderStart{Term: 2},

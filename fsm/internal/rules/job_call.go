@@ -140,7 +140,11 @@ func wakeCallers(tx *transaction, r *stored.Run) error {
 	if other && (tx.level < event.LevelChanges || !event.IsCallThread(r.Thread)) || r.Dispatch.OrZero().DeferOn != 0 {
 		return nil
 	}
-	if by, ended, err := state.FindCall(tx.state, r.Thread); !ended || err != nil || other && by != nil {
+	by, ended, err := state.FindCall(tx.state, r.Thread)
+	if !ended {
+		tx.shrunk = append(tx.shrunk, r.Thread)
+	}
+	if !ended || err != nil || other && by != nil {
 		return err
 	}
 	return wakeInThread(tx, event.CallerThread(r.Thread), func(o *stored.OpenRun) event.Await {

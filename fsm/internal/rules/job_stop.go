@@ -184,12 +184,20 @@ func settleCalls(tx *transaction) error {
 			}
 			return stopRun(tx, r, why, event.DefaultCancelWithinMs)
 		})
-		if err == nil {
-			err = endAbandoned(tx, call)
-		}
 		if err != nil {
 			return err
 		}
+		tx.shrunk = append(tx.shrunk, call)
+	}
+	shrunk := tx.shrunk
+	tx.shrunk = nil
+	for _, call := range slices.Compact(shrunk) {
+		if err := endAbandoned(tx, call); err != nil {
+			return err
+		}
+	}
+	if len(tx.calls)+len(tx.shrunk) > 0 {
+		return settleCalls(tx)
 	}
 	return nil
 }

@@ -23,8 +23,9 @@ type transaction struct {
 
 	effects xxhash.Digest // a hash of all changes: the next state hash
 
-	asked map[event.ThreadID]askedBy // interrupts of threads from which this entry has deleted runs
-	calls []event.ThreadID           // see [callChanged]
+	asked  map[event.ThreadID]askedBy // interrupts of threads from which this entry has deleted runs
+	calls  []event.ThreadID           // see [callChanged]
+	shrunk []event.ThreadID           // the calls that can have lost a run or a question: see [endAbandoned]
 
 	freePosition int // the first one after the entry's commands, for a command that creates several runs
 
