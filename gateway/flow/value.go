@@ -18,6 +18,13 @@ const smallValueBytes = 128 << 10
 // Value answers with the JSON of a value that is usually small, but can be large, such as a run with its result. read must use the
 // context that it gets. Value takes no slot, so a small answer never waits for folds.
 func (f *Folds) Value(c *gin.Context, status int, read func(context.Context) (any, error)) error {
+	if f == nil { // there is no budget
+		v, err := read(c.Request.Context())
+		if err != nil {
+			return err
+		}
+		return response.Value(c, status, v)
+	}
 	ctx, a := c.Request.Context(), &answering{folds: f, deadline: time.Now().Add(f.wait)}
 	defer a.free()
 	defer a.end()
