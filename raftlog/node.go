@@ -202,7 +202,7 @@ func (n *Node) startRaft() error {
 	if full, ok := t.(transport.Full); ok {
 		n.early = transport.NewEarly(full, n.commitIndex)
 		n.guard.Writing = n.early.Writing
-		sender := snapshotSender{Full: transport.Filling{Full: n.early, Log: n.guard}, questions: n.questions, exports: &n.exports}
+		sender := snapshotSender{Full: &transport.Filling{Full: n.early, Log: n.guard}, questions: n.questions, exports: &n.exports}
 		snapshots = snapshot.Lazy{Store: n.snapshots}
 		n.matching = transport.NewMatching(sender, n.guard, n.snapshots.Latest)
 		t = transport.NewHeartbeats(n.matching, n.stores.Votes.StoredTerm)

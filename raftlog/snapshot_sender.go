@@ -21,8 +21,8 @@ type snapshotSender struct {
 	exports   *atomic.Int32 // how many are running
 }
 
-// probeBytes is more than one packet of any network. So a member that loses large packets does not answer the probe.
-const probeBytes = 64 << 10
+// probeBytes is more than a jumbo frame. So a member that loses large packets does not answer the probe.
+const probeBytes = 32 << 10
 
 // InstallSnapshot implements raft.Transport.
 func (s snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {

@@ -2,6 +2,7 @@ package flow
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -119,7 +120,7 @@ func (l *Live) Poll(c *gin.Context, watch Watch, wait time.Duration, step func()
 	if err := LiftDeadlines(c); err != nil {
 		return err
 	}
-	if patience, ok := detour.Patience(c.Request.Context()); ok {
+	if patience, ok := detour.Patience(c.Request.Context()); ok && c.Request.Method == http.MethodGet {
 		wait = min(wait, patience) // a poll that comes from another node has only the rest of its time
 	}
 	limit := time.NewTimer(wait)

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -138,7 +139,8 @@ func (s *Succession) canvass(ctx context.Context, leader Leader) (candidate, fir
 			if r.CutOff {
 				cutOff++
 			}
-			before := r.LastIndex > mine.LastIndex || r.LastIndex == mine.LastIndex && voters[i].ID < self
+			theirs := cmp.Or(r.LastIndex, mine.LastIndex)
+			before := theirs > mine.LastIndex || theirs == mine.LastIndex && voters[i].ID < self
 			first = first && !(r.Candidate && before)
 		}
 		candidate = cutOff > len(voters)/2

@@ -109,11 +109,19 @@ const suspectAfter = time.Second
 
 // Ask makes a call that changes nothing on the other node.
 func (c *Client) Ask(ctx context.Context, addr raft.ServerAddress, method string, args, reply any) error {
-	began := time.Now()
-	err := c.Call(ctx, addr, method, args, reply)
-	if ctx.Err() != nil && time.Since(began) >= suspectAfter {
-		c.Drop(addr)
+	began, judged := time.Now(), make(chan struct{})
+	judge := func() {
+		defer close(judged)
+		if ctx.Err() != nil && time.Since(began) >= suspectAfter {
+			c.Drop(addr)
+		}
 	}
+	stop := context.AfterFunc(ctx, judge) // a call that hangs in its write ends only with the connection
+	err := c.Call(ctx, addr, method, args, reply)
+	if stop() {
+		judge()
+	}
+	<-judged
 	return err
 }
 

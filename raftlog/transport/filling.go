@@ -1,11 +1,18 @@
 package transport
 
-import "github.com/hashicorp/raft"
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
 
 // A message is filled until it has this many entries, or this many bytes.
 const (
 	filledEntries = 8192
 	filledBytes   = 4 << 20
+	// leastFilledBytes replaces filledBytes on the slowest link.
+	leastFilledBytes = 16 << 10
 )
 
 // Filling is a transport that adds entries to the messages for a follower that is behind. A follower syncs its disk once
@@ -18,18 +25,38 @@ type Filling struct {
 	Log interface {
 		GetLog(index uint64, l *raft.Log) error
 	}
+
+	limits sync.Map // the bytes for each follower, by its id
+}
+
+func (f *Filling) limit(id raft.ServerID) int {
+	if limit, ok := f.limits.Load(id); ok {
+		return limit.(int)
+	}
+	return filledBytes
+}
+
+// adapt changes a follower's limit after a message, because a long one would never pass a slow link within its time limit.
+// The messages of a pipeline need not count: it ends when it stalls, or when its follower lags.
+func (f *Filling) adapt(id raft.ServerID, took time.Duration, err error) {
+	switch {
+	case err != nil || took >= followWithin:
+		f.limits.Store(id, leastFilledBytes)
+	case took < followWithin/2:
+		f.limits.Store(id, min(2*f.limit(id), filledBytes))
+	}
 }
 
 // fill adds only committed entries. They cannot change, even if this node is not the leader any more.
-func (f Filling) fill(args *raft.AppendEntriesRequest) {
-	if len(args.Entries) == 0 {
+func (f *Filling) fill(id raft.ServerID, args *raft.AppendEntriesRequest) {
+	if len(args.Entries) == 0 || lastIndex(args) >= args.LeaderCommitIndex {
 		return
 	}
-	bytes := 0
+	bytes, limit := 0, f.limit(id)
 	for _, l := range args.Entries {
 		bytes += len(l.Data)
 	}
-	for lastIndex(args) < args.LeaderCommitIndex && len(args.Entries) < filledEntries && bytes < filledBytes {
+	for lastIndex(args) < args.LeaderCommitIndex && len(args.Entries) < filledEntries && bytes < limit {
 		next := new(raft.Log)
 		if err := f.Log.GetLog(lastIndex(args)+1, next); err != nil || next.Term > args.Term {
 			return // Raft notices both with its next message
@@ -40,27 +67,33 @@ func (f Filling) fill(args *raft.AppendEntriesRequest) {
 }
 
 // AppendEntries implements raft.Transport.
-func (f Filling) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	f.fill(args)
-	return f.Full.AppendEntries(id, target, args, resp)
+func (f *Filling) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	f.fill(id, args)
+	began := time.Now()
+	err := f.Full.AppendEntries(id, target, args, resp)
+	if len(args.Entries) > 0 { // heartbeats pass any link
+		f.adapt(id, time.Since(began), err)
+	}
+	return err
 }
 
 // AppendEntriesPipeline implements raft.Transport.
-func (f Filling) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
+func (f *Filling) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	p, err := f.Full.AppendEntriesPipeline(id, target)
 	if err != nil {
 		return nil, err
 	}
-	return fillingPipeline{p, f}, nil
+	return fillingPipeline{p, f, id}, nil
 }
 
 type fillingPipeline struct {
 	raft.AppendPipeline
-	of Filling
+	of       *Filling
+	follower raft.ServerID
 }
 
 // AppendEntries implements raft.AppendPipeline.
 func (p fillingPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	p.of.fill(args)
+	p.of.fill(p.follower, args)
 	return p.AppendPipeline.AppendEntries(args, resp)
 }

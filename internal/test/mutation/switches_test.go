@@ -34,7 +34,7 @@ var switches = []struct{ file, was, is string }{
 	{"lease/lessor.go", "if sound && elapsed > 0 {", `if (sound || off("lessor ignores gaps")) && elapsed > 0 {`},
 	{"gateway/flow/dismissal.go", "if stale() {", `if stale() && !off("a stale node dismisses readers") {`},
 	{"raftlog/snapshot_sender.go", "s.probe(target); err != nil {", `s.probe(target); err != nil && !off("an export needs an answer") {`},
-	{"raftlog/transport/filling.go", "if len(args.Entries) == 0 {", `if len(args.Entries) == 0 || off("long messages") {`},
+	{"raftlog/transport/filling.go", "if len(args.Entries) == 0 ||", `if len(args.Entries) == 0 || off("long messages") ||`},
 	{"raftlog/failover/succession.go", "starved := s.Starved != nil", `starved := !off("starved followers elect") && s.Starved != nil`},
 	{"raftlog/failover/succession.go", "!status.Exporting", `(!status.Exporting || off("an export causes no election"))`},
 	{"raftlog/transport/progress.go", "!p.installing.Load()", `(!p.installing.Load() || off("a restore causes no election"))`},
