@@ -172,7 +172,8 @@ func TestOpenCallCanEnd(t *testing.T) {
 		}
 		for c := range l.draw(t, 400) {
 			for i, command := range c.entry.Commands {
-				if child, ok := command.(event.CreateRun); ok && child.Caller != "" && c.results[i].Created && l.Roster().Level >= event.LevelLifetimes {
+				child, _ := command.(event.CreateRun)
+				if awaited := child.Caller != "" && child.DeferOn == 0; awaited && c.results[i].Created && l.Roster().Level >= event.LevelLifetimes {
 					calls = append(calls, child.Thread)
 				}
 			}

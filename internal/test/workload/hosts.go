@@ -107,6 +107,20 @@ func call(w *Workload) {
 	w.send(c)
 }
 
+// askInCall lets a child ask. If it has done that, another run in its thread asks, often with the same id.
+func askInCall(w *Workload) {
+	r, ok := w.run(func(r event.Run) bool { return r.CallerRunID != "" && (writable(r) || r.Status == event.StatusWaiting) })
+	if !ok {
+		return
+	}
+	if r.Ended {
+		reply := event.CreateRun{Run: w.newRun(), Thread: r.ThreadID, Started: &parse(started)[0], Agent: of(w, r.Agent, w.agent())}
+		w.send(reply)
+		r = event.Run{RunID: reply.Run, Tail: 1}
+	}
+	appendTo(w, r, asking(w))
+}
+
 func wait(w *Workload) {
 	r, ok := w.run(held)
 	if !ok {

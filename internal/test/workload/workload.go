@@ -97,7 +97,7 @@ var features = []struct {
 	{claims, 6, []move{claim, claim, createAndClaim, lapse, giveBack, failGivenBack}},
 	{queues, 6, []move{create, takeMessage}},
 	{limits, 4, []move{setPlace, setPlace}},
-	{calls, 7, []move{call, call, call, acquire}},
+	{calls, 7, []move{call, call, call, acquire, askInCall}},
 	{waits, 5, []move{wait, wait, start}},
 	{retries, 7, []move{fail, retry, retry}},
 	{senders, 4, nil},
