@@ -42,4 +42,5 @@ test("the client of oapi-codegen", (t) => {
   t.after(() => rmSync("go/api.go", { force: true })); // the checks of the source must not see it
   run("go -C go tool oapi-codegen -generate types,client -package api -o api.go ../generated/openapi.json");
   run("go -C go test -vet=all -count=1");
+  run('staticcheck=$(go tool -n staticcheck) && cd go && "$staticcheck"');
 });
