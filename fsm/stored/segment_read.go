@@ -98,6 +98,10 @@ func eachSegment(ctx context.Context, txn *badger.Txn, p *packer, s StreamID, fr
 func loadSegment(ctx context.Context, txn *badger.Txn, item *badger.Item, p *packer) (segment, error) {
 	size := item.ValueSize()
 	if size > memory.SmallBytes {
+		_ = item.Value(func(sealed []byte) error { // this copies nothing, and Sealed reports damage
+			size = max(size, unpackedSize(sealed))
+			return nil
+		})
 		if err := memory.Reserve(ctx, memory.Need{Bytes: size}); err != nil {
 			return segment{}, err
 		}

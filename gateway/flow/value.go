@@ -18,26 +18,19 @@ const smallValueBytes = 128 << 10
 // Value answers with the JSON of a value that is usually small, but can be large, such as a run with its result. read must use the
 // context that it gets. Value takes no slot, so a small answer never waits for folds.
 func (f *Folds) Value(c *gin.Context, status int, read func(context.Context) (any, error)) error {
-	if f == nil { // there is no budget
-		v, err := read(c.Request.Context())
-		if err != nil {
-			return err
-		}
-		return response.Value(c, status, v)
-	}
 	ctx, a := c.Request.Context(), &answering{folds: f, deadline: time.Now().Add(f.wait)}
 	defer a.free()
 	defer a.end()
 	b, err := marshal(read(memory.WithBudget(ctx, a.reserve)))
-	if err == nil && (len(b) > smallValueBytes || a.reserved > 0) {
-		if size := (share{bytes: int64(cap(b))}); c.Request.Method == http.MethodGet {
-			err = a.resize(ctx, size)
-		} else {
-			f.Answers.try(&a.share, size) // an error would say that nothing was written
-		}
+	// After a write, an error would say that nothing was written.
+	if err == nil && len(b) > smallValueBytes && a.reserved == 0 && c.Request.Method == http.MethodGet {
+		err = a.reserve(ctx, memory.Need{Bytes: int64(len(b))})
 	}
 	if err != nil {
 		return err
+	}
+	if a.reserved > 0 {
+		f.Answers.try(&a.share, share{bytes: int64(cap(b))})
 	}
 	return response.JSON(c, status, b)
 }

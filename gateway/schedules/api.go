@@ -17,8 +17,7 @@ import (
 	"github.com/runlog/runlog/raftlog"
 )
 
-// API serves the schedules. All fields except Folds are required. A read includes every change that was acknowledged
-// before it.
+// API serves the schedules. All fields are required. A read includes every change that was acknowledged before it.
 type API struct {
 	Reader Reader
 	State  *replica.State
