@@ -22,7 +22,7 @@ type clusterRetentionCmd struct {
 
 // forgetWarning comes when the setting is made, because old hosts fail only when its time is over.
 const forgetWarning = `warning: upgrade the packages of all hosts within %s. When the first id is forgotten, epochs no longer begin at 1.
-Packages up to commit e089cd4c can then fail runs with too_many_takeovers, and programs that always send "Run-Epoch: 1" are fenced.
+Packages that are older than this option can then fail runs with too_many_takeovers, and programs that always send "Run-Epoch: 1" are fenced.
 "--forget-after never" prevents this only until then.
 `
 

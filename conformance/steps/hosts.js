@@ -41,6 +41,22 @@ export function buildHosts(dir, languages) {
   };
 }
 
+/**
+ * releasedHosts returns the commands of the hosts of a release.
+ * @param {string} commit @param {string} dir gets its files @param {Language[]} languages
+ * @returns {Record<string, Command>}
+ */
+export function releasedHosts(commit, dir, languages) {
+  const files = ["go.mod", "go.sum", "client", "event", "internal", "js", "python/src", hosts];
+  execFileSync("tar", ["-x", "-C", dir], { input: execFileSync("git", ["archive", commit, ...files], { cwd: repository, maxBuffer: Infinity }) });
+  if (languages.includes("Go")) buildGo(dir, `./${hosts}/go`, join(dir, "host"));
+  return {
+    "Go": { program: join(dir, "host"), args: [] },
+    "JavaScript": inJavaScript(dir, "host.js"),
+    ...(languages.includes("Python") && { "Python": inPython(dir, "host.py") }),
+  };
+}
+
 /** oldAnswerer returns the command of a host that only serves, with the old package. @param {"JavaScript" | "Python"} language */
 export function oldAnswerer(language) {
   const old = unpackOld();

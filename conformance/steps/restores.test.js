@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { it } from "node:test";
 import { startCluster, until } from "../../js/tests/stage.js";
-import { allLanguages, buildHosts } from "./hosts.js";
+import { allLanguages, buildHosts, releasedHosts } from "./hosts.js";
 import { problemOf, Thread } from "./play.js";
 import { Processes } from "./processes.js";
 import { model } from "./program.js";
@@ -15,7 +15,7 @@ import { model } from "./program.js";
  */
 
 const languages = allLanguages.filter((language) => process.env.STEPS_LANGUAGES?.includes(language) ?? true);
-const hosts = languages.flatMap((language) => /** @type {Host[]} */ ([language, `old ${language}`]));
+const withOld = languages.flatMap((language) => /** @type {Host[]} */ ([language, `old ${language}`]));
 const program = [model("quote"), model("think"), model("pay")];
 
 /** The gates at which hosts have died before the backup. */
@@ -31,9 +31,17 @@ async function reachPayment(run, host, fate) {
   return job;
 }
 
-it("a restore fences old hosts", async (t) => {
+it("a restore fences present and old hosts", (t) => survive(t, withOld, (dir) => buildHosts(dir, languages)));
+it("a restore fences the hosts of 56c10766", (t) => survive(t, languages, (dir) => releasedHosts("56c10766", dir, languages)));
+
+/**
+ * @param {import("node:test").TestContext} t
+ * @param {Host[]} hosts
+ * @param {(dir: string) => Record<string, import("./hosts.js").Command>} build
+ */
+async function survive(t, hosts, build) {
   const cluster = await startCluster({ single: true });
-  const stage = { urls: cluster.urls, processes: new Processes(buildHosts(cluster.dir, languages), cluster.urls) };
+  const stage = { urls: cluster.urls, processes: new Processes(build(cluster.dir), cluster.urls) };
   t.after(() => stage.processes.stop().then(cluster.stop));
   const restore = async () => {
     await cluster.restore("backup");
@@ -77,4 +85,4 @@ it("a restore fences old hosts", async (t) => {
     await append(await acquire());
     for (const lease of lostLeases) assert.equal((await problemOf(append(lease))).code, "fenced");
   });
-});
+}

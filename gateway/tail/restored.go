@@ -15,7 +15,7 @@ const restoredStep = `{"type":"RAW","source":"runlog.record","event":{"step":"%r
 // takeovers as their epoch minus that of the last finished step, or else minus 1. They would fail the run with too_many_takeovers. So
 // the records get epochs of the host's cycle, and a run without a finished step gets one at the first epoch of that cycle.
 func (api *API) withoutSkip(r *http.Request, id event.RunID, from event.Offset, records []event.Record) ([]event.Record, error) {
-	if api.Reader.Roster().Era().Began == 0 {
+	if api.Reader.Roster().Era().Began == 0 || r.URL.Query().Get("consistency") != "linearizable" { // hosts always read in this way
 		return records, nil
 	}
 	run, err := api.Reader.RunHead(r.Context(), id)

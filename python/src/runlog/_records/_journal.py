@@ -187,7 +187,7 @@ class Journal:
 
 async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
     """Reads a run that this host has acquired, unless the answer to its claim says everything."""
-    run_id, epoch, claim = hold.run_id, hold.epoch, hold.claim or {}
+    run_id, claim = hold.run_id, hold.claim or {}
     journal = Journal(takeovers=hold.lease_number - 1)
     events: dict[int, Json] = {}  # those to which a record can refer, by offset
     waits: list[int] = []  # the offsets at which hosts have released the run to wait
@@ -232,7 +232,7 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
         if name := journal.note_record(record, offset):
             journal.scopes[scope_of(name)].append((record, its_epoch, time))
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
-            journal.takeovers, last_result = min(epoch - its_epoch, hold.lease_number), offset
+            journal.takeovers, last_result = hold.lease_number - its_epoch % 1_000_000_000, offset
             journal.cut_offs = 0
             if "emitted" in record or "result" in record:
                 _complete(record, offset, events)
