@@ -2,9 +2,14 @@ package flow
 
 import (
 	"context"
+	"math/rand/v2"
+	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/detour"
 	"github.com/runlog/runlog/internal/sleep"
 )
 
@@ -13,14 +18,22 @@ import (
 const (
 	// dismissFor includes the next request of a reader, because the Go client tries the same node once more.
 	dismissFor = time.Second
+	// spreadOver is the part of that time in which the waiting readers leave. An older JavaScript client goes one node further
+	// for each stream that ends. If three ended at once, it would be back at this node.
+	spreadOver = dismissFor / 2
 	// serveFor is longer than a long poll of the packages.
 	serveFor = 9 * time.Second
+	// returnWait is how long a poll waits that has spent its time at other nodes.
+	returnWait = 100 * time.Millisecond
 	// askEvery is how often a node that is up to date is asked again.
 	askEvery = 500 * time.Millisecond
 )
 
 // dismissal tells waiting readers to try another node.
-type dismissal struct{ begun atomic.Value }
+type dismissal struct {
+	begun atomic.Value
+	away  sync.Map // the polls of the last dismissal: see [dismissal.pollTime]
+}
 
 // C returns a channel that is closed during a dismissal, or when the next one begins.
 func (d *dismissal) C() chan struct{} {
@@ -31,6 +44,37 @@ func (d *dismissal) C() chan struct{} {
 // reset lets readers wait again.
 func (d *dismissal) reset() { d.begun.Store(make(chan struct{})) }
 
+// leave ends the wait of a reader who was there before the dismissal.
+func leave(ctx context.Context) error {
+	_ = sleep.For(ctx, rand.N(spreadOver)) // the reader leaves in both cases
+	return response.ErrUnavailable
+}
+
+// pollTime returns how long a long poll may wait. The Go client has one time limit for all attempts of a poll, and says what
+// is left of it. If the other nodes were silent, it comes back with less than a second, which it cannot say.
+func (d *dismissal) pollTime(r *http.Request, wanted time.Duration) time.Duration {
+	if r.Method != http.MethodGet {
+		return wanted
+	}
+	if patience, ok := detour.Patience(r.Context()); ok {
+		return min(wanted, patience)
+	}
+	if _, back := d.away.Load(pollOf(r)); back {
+		return min(wanted, returnWait)
+	}
+	return wanted
+}
+
+// pollOf returns what all attempts of a poll have in common.
+func pollOf(r *http.Request) [2]string { return [2]string{r.URL.Path, r.UserAgent()} }
+
+// notePoll remembers a dismissed poll that has a time limit.
+func (d *dismissal) notePoll(r *http.Request) {
+	if _, limited := detour.Patience(r.Context()); limited && closed(d.C()) {
+		d.away.Store(pollOf(r), true)
+	}
+}
+
 // DismissWhile sends waiting readers to other nodes whenever this one is stale: their streams end, and their long polls
 // fail. It returns when the node drains.
 func (l *Live) DismissWhile(stale func() bool) {
@@ -39,6 +83,7 @@ func (l *Live) DismissWhile(stale func() bool) {
 	for pause := askEvery; sleep.For(ctx, pause) == nil; {
 		pause = askEvery
 		if stale() {
+			l.dismissal.away.Clear()
 			close(l.dismissal.C())
 			_ = sleep.For(ctx, dismissFor) // the loop notices a drain
 			l.dismissal.reset()

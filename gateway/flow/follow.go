@@ -2,13 +2,11 @@ package flow
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/gateway/response"
-	"github.com/runlog/runlog/internal/detour"
 )
 
 // Next says how a live answer continues after a step.
@@ -93,6 +91,10 @@ const (
 // await waits for a change, for a timer, or for the end of the node. beat can be nil. If ctx is done, it returns the
 // cause.
 func (f *Follower) await(ctx context.Context, changed <-chan struct{}, beat <-chan time.Time) (reason, error) {
+	dismissed := f.Live.dismissal.C()
+	if closed(dismissed) {
+		return byChange, response.ErrUnavailable
+	}
 	select {
 	case <-changed:
 		return byChange, nil
@@ -102,8 +104,8 @@ func (f *Follower) await(ctx context.Context, changed <-chan struct{}, beat <-ch
 		return byBeat, nil
 	case <-f.Live.Drain:
 		return byChange, nil
-	case <-f.Live.dismissal.C():
-		return byChange, response.ErrUnavailable
+	case <-dismissed:
+		return byChange, leave(ctx)
 	case <-f.done:
 		return byChange, context.Cause(ctx)
 	}
@@ -120,10 +122,8 @@ func (l *Live) Poll(c *gin.Context, watch Watch, wait time.Duration, step func()
 	if err := LiftDeadlines(c); err != nil {
 		return err
 	}
-	if patience, ok := detour.Patience(c.Request.Context()); ok && c.Request.Method == http.MethodGet {
-		wait = min(wait, patience) // a poll that comes from another node has only the rest of its time
-	}
-	limit := time.NewTimer(wait)
+	defer l.dismissal.notePoll(c.Request)
+	limit := time.NewTimer(l.dismissal.pollTime(c.Request, wait))
 	defer limit.Stop()
 	f := Follower{Live: l, Watch: watch, Until: limit.C}
 	return f.Follow(c.Request.Context(), func() (Next, error) {

@@ -205,9 +205,11 @@ func (w *Writer) setLimit() {
 type Drain <-chan struct{}
 
 // Begun reports whether Drain is closed.
-func (d Drain) Begun() bool {
+func (d Drain) Begun() bool { return closed(d) }
+
+func closed(c <-chan struct{}) bool {
 	select {
-	case <-d:
+	case <-c:
 		return true
 	default:
 		return false
