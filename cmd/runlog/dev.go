@@ -32,6 +32,7 @@ type devCmd struct {
 
 // Run runs the cluster until ctx is done.
 func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) error {
+	queueLog(t, textLogger)
 	if c.Temporary {
 		for _, p := range given.Path { // not the environment and the file, which are for other commands, too
 			if p.Flag != nil && !p.Resolved && slices.Contains([]string{"data", "http-port", "raft-port"}, p.Flag.Name) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"os"
 	"os/exec"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/cmd/runlog/internal/logqueue"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/host"
@@ -54,8 +54,7 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	stderr := t.Err // the worker has its own queue, and can live longer than its parent
-	logger := func(to io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(to, nil)) }
-	log := logger(queueLog(t, logger))
+	log := textLogger(queueLog(t, textLogger))
 	prefix, err := c.prefix(ctx, cl)
 	if err != nil {
 		return err
@@ -80,11 +79,12 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	stdout := logqueue.New(t.Out, func(io.Writer, uint64) {}) // it often is the same pipe as the log
 	parent := process.Parent{
 		Name: c.Name, Prefix: prefix, Listen: c.Listen, Servers: c.Server, Client: cl, LockClient: brief,
 		WorkerArgs: c.workerArgs, WorkerLog: stderr, Logger: log,
 		Ready: func(addr net.Addr, servers []string) {
-			fmt.Fprintf(t.Out, "ready http://%s\n", addr)
+			fmt.Fprintf(stdout, "ready http://%s\n", addr)
 			log.Info("a web page shows the runs of this host", "address", cli.WebPage(servers[0]))
 		},
 	}

@@ -20,6 +20,8 @@ func queueLog(t *cli.Terminal, logger func(io.Writer) *slog.Logger) *logqueue.Qu
 	return queue
 }
 
+func textLogger(to io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(to, nil)) }
+
 // flushLog gives the last lines of a queued log some time to be written.
 func flushLog(t *cli.Terminal) {
 	if queue, ok := t.Err.(*logqueue.Queue); ok {

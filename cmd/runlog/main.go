@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/alecthomas/kong"
@@ -104,24 +105,26 @@ func abortOnCrash() {
 type output struct {
 	to  io.Writer
 	mu  sync.Mutex
-	err error
+	err atomic.Value // it can be read while a write is blocked
 }
 
 // Write writes to the real output, until a write fails.
 func (o *output) Write(p []byte) (n int, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.err == nil {
-		n, o.err = o.to.Write(p)
+	if err := o.failed(); err != nil {
+		return 0, err
 	}
-	return n, o.err
+	if n, err = o.to.Write(p); err != nil {
+		o.err.Store(err)
+	}
+	return n, err
 }
 
 // failed returns the error of the first failed write.
 func (o *output) failed() error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.err
+	err, _ := o.err.Load().(error)
+	return err
 }
 
 // run parses the command line, runs the command and returns the exit code.

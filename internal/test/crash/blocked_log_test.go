@@ -45,7 +45,7 @@ func TestHostWithBlockedLog(t *testing.T) {
 	}
 	host := exec.Command(localnode.Binary(t), "host", "--server", c.Servers(), "--listen", addr, "--name", "blocked-"+addr,
 		"--", "sh", "-c", `seq 500000 >&2; touch "$0"; cat >/dev/null`, logged)
-	host.Stderr, host.SysProcAttr = log.Input, localnode.DieWithParent()
+	host.Stdout, host.Stderr, host.SysProcAttr = log.Input, log.Input, localnode.DieWithParent()
 	if err := host.Start(); err != nil {
 		t.Fatal(err)
 	}
