@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/fabric"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/logstore"
@@ -30,6 +31,12 @@ var nodeFaults = []nodeFault{
 		s.cluster.Isolate(i)
 		time.Sleep(d.upTo(3 * time.Second))
 		s.cluster.Heal(i)
+	}},
+	{"loses packets until it is stale", func(s *simulation) bool { return s.nodes > 1 }, func(s *simulation, d dice, i int) {
+		sick, from := raft.ServerAddress(fmt.Sprint("n", i+1)), pick(d, 0, 1000) // all packets, or only large ones
+		s.cluster.Fabric.Lose(func(p fabric.Packet) bool { return (p.From == sick || p.To == sick) && p.Bytes >= from })
+		time.Sleep(12*time.Second + d.upTo(8*time.Second))
+		s.cluster.Fabric.Lose(nil)
 	}},
 	{"hands over", func(s *simulation) bool { return s.nodes > 1 }, func(s *simulation, _ dice, i int) {
 		_ = s.cluster.Node(i).TransferLeadership(s.ctx) // a follower refuses
