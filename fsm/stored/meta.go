@@ -50,7 +50,7 @@ var MetaKey = []byte{keyMeta}
 func (m *Meta) Encode() []byte {
 	var e Encoder
 	version := byte(MetaVersion)
-	if m.Retention.Used() {
+	if m.Retention.Used() || m.Retention.Suspended {
 		version = metaVersionRetention
 	}
 	if m.AheadMs != 0 {
@@ -144,7 +144,7 @@ type retention struct {
 	Own uint64 // how many ended runs have a term of their own
 }
 
-// Used reports whether there is anything to store.
+// Used reports whether there is any limit, or a run with a term of its own.
 func (r *retention) Used() bool {
 	return r.MaxAgeMs != nil || r.MaxRuns != nil || r.ForgetAfterMs != nil || r.Own > 0
 }
