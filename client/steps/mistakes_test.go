@@ -72,7 +72,7 @@ func TestAHostWarnsOnceOfAMistake(t *testing.T) {
 			"shared": {together("a", "a", "a"), "step=a"}, "own": {together("a", "b"), ""},
 			"unknown": {asking("other"), "toolCallId=other"}, "made": {asking("made"), ""},
 			"unexported": {giving(quote{euros: 1}), "type=steps_test.quote"}, "elements": {giving(map[int][]*quote{1: {{}}}), "step=give#1"},
-			"empty": {giving(nil, struct{}{}, optional{}, tree{}, time.Now(), map[int]time.Time{}), ""},
+			"empty": {giving(nil, struct{}{}, optional{quote: quote{}}, tree{}, time.Now(), map[int]time.Time{}), ""},
 		} {
 			if log := s.warningsOf(thread, c.agent); strings.Count(log, "\n") != min(len(c.says), 1) || !strings.Contains(log, c.says) {
 				s.Errorf("%s: the log is %q", thread, log)
