@@ -34,6 +34,7 @@ var releases = []struct {
 	{"05d2caab", event.LevelRetries},
 	{"e089cd4c", event.LevelJobs},
 	{"56c10766", event.LevelChanges},
+	{"e8ab2fd2", event.LevelLifetimes},
 }
 
 var seedsToRecord = flag.String("record", "", "seeds such as 1,2,3, whose logs TestReleasesAgree adds to testdata/recorded")

@@ -1,4 +1,4 @@
-// The package of the last release converts prompts for OpenAI Agents, and knows neither a document's URL nor a picture's id.
+// The package of 56c10766 converts prompts for OpenAI Agents, and knows neither a document's URL nor a picture's id.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";

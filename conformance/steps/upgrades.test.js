@@ -14,7 +14,7 @@ import { history, model, nap, tool } from "./program.js";
 
 /** @typedef {ReturnType<typeof import("../../js/index.js").runlog>} Log */
 
-const release = "56c10766";
+const release = "e8ab2fd2";
 const languages = allLanguages.filter((language) => process.env.STEPS_LANGUAGES?.includes(language) ?? true);
 const chatsOfAHost = Number(process.env.STEPS_CHATS ?? 2);
 

@@ -18,7 +18,7 @@ import (
 // lost, and the versions agree on the state hash, although only the new one merges segments meanwhile.
 func TestUpgradeFromEachRelease(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{"2afd720", "9ba5a33", "06136c83", "05d2caab", "e089cd4c", "56c10766"} {
+	for _, commit := range []string{"2afd720", "9ba5a33", "06136c83", "05d2caab", "e089cd4c", "56c10766", "e8ab2fd2"} {
 		t.Run(commit, func(t *testing.T) { upgradeDuringWrites(t, localnode.BinaryAt(t, commit)) })
 	}
 }
