@@ -46,14 +46,21 @@ func TestOpenAPIJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	want = inOrderOfSource(t, want, "")
+	var file bytes.Buffer
+	if err := json.Indent(&file, want, "", "\t"); err != nil {
+		t.Fatal(err)
+	}
+	file.WriteByte('\n')
 	if *update {
-		if err := os.WriteFile("../docs/openapi.json", want, 0o644); err != nil {
+		if err := os.WriteFile("../docs/openapi.json", file.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}
-	} else if !bytes.Equal(want, docs.OpenAPI) {
+		return // this binary still embeds the old file
+	}
+	if !bytes.Equal(file.Bytes(), docs.OpenAPI) {
 		t.Error("docs/openapi.json is not docs/openapi.yaml: run `go test ./gateway -run OpenAPI -update`")
 	}
-	if r := start(t).must(200, "GET", "/openapi.json", ""); !bytes.Equal(r.body, docs.OpenAPI) {
+	if r := start(t).must(200, "GET", "/openapi.json", ""); !bytes.Equal(r.body, want) {
 		t.Error("another document is served")
 	}
 }
@@ -92,7 +99,7 @@ func TestOpenAPIGroups(t *testing.T) {
 	for _, tag := range loadOpenAPI(t).Tags {
 		declared = append(declared, tag.Name)
 	}
-	for _, match := range regexp.MustCompile(`"tags":\["(\w+)"\]`).FindAllSubmatch(docs.OpenAPI, -1) {
+	for _, match := range regexp.MustCompile(`"tags": \[\s+"(\w+)"\s+\]`).FindAllSubmatch(docs.OpenAPI, -1) {
 		used = append(used, string(match[1]))
 	}
 	if used = slices.Compact(used); !slices.Equal(used, declared) || used[0] != "events" || used[1] != "projections" {

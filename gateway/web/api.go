@@ -1,7 +1,10 @@
 package web
 
 import (
+	"bytes"
+	"encoding/json"
 	"net/http"
+	"sync"
 
 	"github.com/gin-gonic/gin"
 	"github.com/prometheus/client_golang/prometheus"
@@ -23,9 +26,7 @@ type API struct {
 // Routes registers the handlers of this package.
 func (a API) Routes(route request.Router) {
 	route(http.MethodGet, "/", access.Nothing, getLinks)
-	route(http.MethodGet, "/openapi.json", access.Nothing, func(c *gin.Context) error {
-		return response.JSON(c, http.StatusOK, docs.OpenAPI)
-	})
+	route(http.MethodGet, "/openapi.json", access.Nothing, getOpenAPI)
 	route(http.MethodGet, "/js/client.tgz", access.Nothing, getScriptPackage)
 	route(http.MethodGet, "/python/", access.Nothing, getWheelIndex)
 	route(http.MethodGet, "/python/:file", access.Nothing, getWheel)
@@ -35,6 +36,22 @@ func (a API) Routes(route request.Router) {
 		return redirect(c, http.StatusFound, "docs/README.md")
 	})
 	route(http.MethodGet, "/docs/*page", access.Nothing, a.getManual)
+}
+
+// compactOpenAPI returns the description of the API without the indentation of its file.
+var compactOpenAPI = sync.OnceValues(func() ([]byte, error) {
+	var b bytes.Buffer
+	err := json.Compact(&b, docs.OpenAPI)
+	return b.Bytes(), err
+})
+
+// getOpenAPI is GET /openapi.json.
+func getOpenAPI(c *gin.Context) error {
+	description, err := compactOpenAPI()
+	if err != nil {
+		return err
+	}
+	return response.JSON(c, http.StatusOK, description)
 }
 
 // getLinks is GET /. It lists the first useful links for a person with curl.
