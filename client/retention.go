@@ -23,6 +23,7 @@ func (c *operator) Retention(ctx context.Context) (event.Retention, error) {
 // SetRetention sets how long the cluster keeps ended runs. The zero value keeps all of them. Runs that exceed
 // the new retention are soon deleted for ever. It is safe to send the same retention again.
 func (c *operator) SetRetention(ctx context.Context, r event.Retention) error {
+	r.Suspended = false // only a response has this field
 	body, err := rawjson.Marshal(struct {
 		event.Retention
 		ForgetAfterMs *int64 `json:"forgetAfterMs"` // without null, the cluster would keep its value

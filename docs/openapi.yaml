@@ -4,8 +4,10 @@ info:
   version: "1"
   description: >-
     A Raft-replicated, append-only log of AG-UI runs. Any node answers any request. Event JSON is
-    stored and returned byte for byte. Unknown query parameters and members of a request object are
-    ignored. Failures are application/problem+json (RFC 9457), with a type that begins with urn:runlog:problem:. Any
+    stored and returned byte for byte. Unknown query parameters and top-level fields are ignored, and the response lists them
+    in the header Runlog-Ignored. With the header "Prefer: handling=strict", such a request gets 400 and has no effect.
+    The response to a strict request has "Preference-Applied: handling=strict". Older nodes ignore the preference.
+    Failures are application/problem+json (RFC 9457), with a type that begins with urn:runlog:problem:. Any
     other failure is not from runlog, and does not say whether the request was carried out. Some proxies decode the %2F
     of an id. So a client can repeat its percent-encoded path, from /v1/ on and without the query, in the header Runlog-Path.
 servers:
@@ -1006,6 +1008,8 @@ paths:
         - {name: prefix, in: query, description: The beginning of the id., schema: {type: string}}
         - {name: limit, in: query, description: A page of large schedules can be shorter., schema: {type: integer, minimum: 1, maximum: 10000, default: 10000}}
         - {name: cursor, in: query, description: The nextCursor of the previous page., schema: {type: string}}
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/Consistency"
       responses:
         "200":
           description: A page of schedules.
@@ -1047,6 +1051,9 @@ paths:
       operationId: getSchedule
       tags: [schedules]
       summary: A schedule with its next times.
+      parameters:
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/Consistency"
       responses:
         "200": {$ref: "#/components/responses/Schedule"}
         default: {$ref: "#/components/responses/Problem"}
@@ -1342,6 +1349,7 @@ paths:
         - {name: messageBytes, in: query, description: "A run comes without messages if those before its input have more than about this many bytes. The host reads its transcript with known instead.", schema: {type: integer, minimum: 0, maximum: 8388608}}
         - $ref: "#/components/parameters/Summarized"
         - {name: aboveChars, in: query, description: "With summarized: a run comes without messages if its transcript would have nextSummary.", schema: {type: integer, format: int64, minimum: 1}}
+        - {name: keepChars, in: query, description: "With aboveChars: as for the transcript.", schema: {type: integer, format: int64, minimum: 0}}
         - {name: leaves, in: query, description: "With max 0: this instance takes no more runs. Its other claims end, and the wake for the next ready run is sent at once.", schema: {type: boolean, default: false}}
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
@@ -2058,6 +2066,8 @@ paths:
       operationId: getMetrics
       tags: [service]
       summary: Metrics in Prometheus' text format.
+      parameters:
+        - {name: "name[]", in: query, description: Only the metrics with these names., schema: {type: array, items: {type: string}}}
       responses:
         "200":
           description: Metrics.
@@ -2183,6 +2193,9 @@ paths:
       tags: [packages]
       summary: The input of the run with which this run's chain of answers and retries began.
       description: The caller needs read on both runs. The answer sees all acknowledged writes.
+      parameters:
+        - $ref: "#/components/parameters/MinToken"
+        - $ref: "#/components/parameters/Consistency"
       responses:
         "200":
           description: The input is {} if that run had none, and null if that run is deleted.
@@ -3188,7 +3201,7 @@ components:
           description: >-
             How long the ids of deleted and purged runs, and of empty threads, stay in use. null: for ever. An answer then
             leaves it out. If a request leaves it out, it stays as it is. Once an id is forgotten, epochs begin above 1.
-        suspended: {type: boolean, description: The cluster was restored from a backup or recovered. No run is purged until the retention is set again.}
+        suspended: {type: boolean, readOnly: true, description: The cluster was restored from a backup or recovered. No run is purged until the retention is set again.}
     ErasureState:
       type: string
       enum: [done, pending, running, failing, unreachable, blocked]

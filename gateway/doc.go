@@ -16,6 +16,7 @@
 // These packages are shared by all parts:
 //
 //   - request reads requests; response writes answers, and has one table for all errors
+//   - internal/names has the parameters and fields of each route, and reports unknown ones
 //   - access checks who sends a request
 //   - replica sends writes to the log, and makes reads wait until the state is fresh enough
 //   - flow limits what clients can use: memory, open tails, and the time of slow readers

@@ -24,7 +24,8 @@ func TestFiltersAreApplied(t *testing.T) {
 	h.must(201, "PUT", "/v1/stream/bob:s", "")
 	keeps := map[string]string{"prefix": "bob:", "threadId": "bob:t", "agent": "bob", "metadata.NAME": "bob", "tool": "bob:tool", "until": "9000000000000", "q": "hello"}
 	drops := map[string]string{"status": "cancelled", "since": "9000000000000", "until": "1", "lease": "held", "wait": "host", "minDurationMs": "9000000"}
-	for route, filters := range appliedFilters {
+	for _, r := range h.gw.routes() {
+		route, filters := r.method+" "+r.path, appliedFilters(r.method, r.path)
 		shows := func(values map[string]string) bool {
 			query := url.Values{}
 			if strings.HasSuffix(route, "search") {
@@ -77,7 +78,7 @@ func TestOtherFiltersAreRefused(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	doc, param := loadOpenAPI(t), regexp.MustCompile(`[:*](\w+)`)
-	filters := slices.Concat(appliedFilters["GET /v1/runs"], appliedFilters["GET /v1/search"], []string{
+	filters := slices.Concat(appliedFilters("GET", "/v1/runs"), appliedFilters("GET", "/v1/search"), []string{
 		"metadata[user]", "Metadata.user", "metadata", "metadata_user", "meta.user", "status[]", "statuses", "thread_id", "threadID", "thread", "threadIds",
 		"agentName", "filter[agent]", "filter.agent", "tenant", "userId", "runId", "type",
 	})

@@ -21,6 +21,7 @@ type Gateway struct {
 	logger    *slog.Logger
 	metrics   *metrics
 	onAnswer  func(r *http.Request, route string, status int)
+	onIgnored func(route, names string)
 	access    *access.Checker // nil: everybody may do everything
 
 	plain      http.Handler // Gin
@@ -37,7 +38,7 @@ func New(cfg Config) (*Gateway, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	g := &Gateway{logger: cfg.Logger, access: cfg.Access, onAnswer: cfg.OnAnswer, draining: make(chan struct{})}
+	g := &Gateway{logger: cfg.Logger, access: cfg.Access, onAnswer: cfg.OnAnswer, onIgnored: cfg.OnIgnored, draining: make(chan struct{})}
 	if g.metrics, err = newMetrics(cfg.Registry); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}

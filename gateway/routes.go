@@ -33,7 +33,7 @@ func (g *Gateway) routes() (all []route) {
 
 // guarded returns the handler of a route. On a secure node it first checks what the route needs.
 func (g *Gateway) guarded(r *route) request.Handler {
-	handler := conditioned(r, filtered(r))
+	handler := nameChecked(r, conditioned(r, filtered(r)))
 	if g.access == nil {
 		return handler
 	}
@@ -54,11 +54,15 @@ func (g *Gateway) handle(name string, h request.Handler) gin.HandlerFunc {
 			}
 			request.ReleaseBody(c)
 			observe(c.Writer.Status(), time.Since(start))
+			g.reportIgnored(c, name)
 			if g.onAnswer != nil {
 				g.onAnswer(c.Request, c.FullPath(), c.Writer.Status())
 			}
 		}()
-		request.LimitDetours(c)
+		if c.Request.Header["Prefer"] != nil {
+			request.LimitDetours(c)
+			confirmStrict(c)
+		}
 		client := c.Request.Context() // the check of a credential replaces it by one that ends with the handler
 		err := h(c)
 		switch {

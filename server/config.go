@@ -102,7 +102,7 @@ type Config struct {
 	Skips bool
 	// Listener replaces the TCP listener on HTTPAddr in tests.
 	Listener net.Listener
-	// AdjustState, AdjustLog and AdjustAPI let tests change the configuration of a part before it opens.
+	// AdjustState, AdjustLog and AdjustAPI let tests and commands change the configuration of a part before it opens.
 	AdjustState func(*fsm.Config)
 	AdjustLog   func(*raftlog.Config)
 	AdjustAPI   func(*gateway.Config)

@@ -47,7 +47,8 @@ func (c *devCmd) Run(ctx context.Context, t *cli.Terminal, given *kong.Context) 
 	}
 	group, err := supervise.Local{
 		Data: data, HTTPPort: c.HTTPPort, RaftPort: c.RaftPort, ExactPorts: true, Origins: c.Origins, Archive: supervise.ArchiveIn(data),
-		Report: func(line string) { fmt.Fprintln(t.Err, line) },
+		WarnIgnored: true,
+		Report:      func(line string) { fmt.Fprintln(t.Err, line) },
 	}.Start()
 	if err != nil {
 		return err

@@ -85,6 +85,7 @@ type serveCmd struct {
 
 	LogLevel    string `help:"debug, info, warn or error." enum:"debug,info,warn,error" default:"info"`
 	LogFormat   string `help:"text or json." enum:"text,json" default:"text"`
+	WarnIgnored bool   `help:"Log the unknown names that requests send, as runlog dev does. A name can contain user data."`
 	MemoryLimit *int64 `help:"Soft memory limit of the Go runtime, in MiB. GOMEMLIMIT has priority. Default: 90 % of the container's limit." placeholder:"MIB"`
 	Traces      string `help:"Send OpenTelemetry traces to this collector, with OTLP over HTTP: http://127.0.0.1:4318. OTEL_EXPORTER_OTLP_TRACES_ENDPOINT can name another path than /v1/traces." type:"word" placeholder:"URL"`
 	TraceRuns   bool   `help:"Also send a trace of each run that ends, with its steps, tools and children. Needs --traces."`
@@ -108,6 +109,9 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	queue := queueLog(t, c.logger)
 	cfg.Logger, cfg.DroppedLogLines = c.logger(queue), queue.Dropped
 	log := cfg.Logger.With("node", c.ID)
+	if c.WarnIgnored {
+		cfg.AdjustAPI = warnOfIgnored(log)
+	}
 	cfg.Security.Folder, err = c.folder(log)
 	if err == nil && len(c.Join) > 0 {
 		cfg.JoinAccess, err = c.ReadAccess()

@@ -62,7 +62,7 @@ func (api *API) setArchive(c *gin.Context) error {
 // archiveChangeOf reads the body of PUT /v1/cluster/archive. It rejects unknown members: if "keepLocal" were ignored,
 // nodes would drop copies that the operator wants to keep.
 func archiveChangeOf(o *request.Object) event.ArchiveChange {
-	o.Only([]string{"enabled", "keepLocalMs", "takeOver"})
+	o.OnlyKnown()
 	change := event.ArchiveChange{KeepLocalMs: o.Term("keepLocalMs"), TakeOver: o.Flag("takeOver", false)}
 	enabled := o.Flag("enabled", false)
 	if _, sent := o.Get("enabled"); sent {

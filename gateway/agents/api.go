@@ -45,7 +45,7 @@ func (api *API) pauseAll(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	if o.Only([]string{"paused"}); !o.Sent("paused") {
+	if o.OnlyKnown(); !o.Sent("paused") {
 		o.Fail("paused", "is missing")
 	}
 	paused := o.Flag("paused", false)
@@ -88,7 +88,7 @@ func readPatch(c *gin.Context) (p event.AgentPatch, err error) {
 	if err != nil {
 		return p, err
 	}
-	o.Only([]string{"paused", "concurrency", "keepWaiting"})
+	o.OnlyKnown()
 	if o.Sent("paused") {
 		p.Paused = new(o.Flag("paused", false))
 	}

@@ -34,7 +34,7 @@ func (api *API) postEvents(c *gin.Context) error {
 	defer b.Free()
 	replica.SetToken(c, res.Index)
 	if res.Refusal != nil {
-		return res.Refusal
+		return response.HowToCreate(res.Refusal, response.CreateRun)
 	}
 	b.Out = appendAppended(append(b.Out, '{'), &res.Appended, api.Leases.RenewedBy(&cmd.Batch, &res.Appended))
 	b.Out = append(b.Out, '}')

@@ -357,7 +357,7 @@ func (s *stream) reject(l *line, err error) {
 
 // problem appends the answer to a line that failed.
 func (s *stream) problem(dst []byte, l *line, err error) []byte {
-	p := response.ProblemOf(err)
+	p := response.ProblemOf(response.HowToCreate(err, response.CreateRun))
 	if p.Code == response.CodeInternal && s.ctx.Err() == nil {
 		s.api.Logger.Error("append of a stream failed", "error", err)
 	}

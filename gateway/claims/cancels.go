@@ -27,7 +27,7 @@ func (api *API) awaitCancels(c *gin.Context) error {
 	}
 	holder, known := event.HolderID(o.Required("holder")), knownRuns(o)
 	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
-	if o.Only([]string{"holder", "known", "waitMs"}); o.Err != nil {
+	if o.OnlyKnown(); o.Err != nil {
 		return o.Err
 	}
 	answer := struct {

@@ -82,7 +82,7 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 	}
 	prefix, most := o.Text("prefix", event.MaxIDBytes), o.NumberOr("max", 1, 0, event.MaxClaimedRuns)
 	wait := time.Duration(o.NumberOr("waitMs", 0, 0, request.MaxWaitMs)) * time.Millisecond
-	o.Only([]string{"holder", "agent", "prefix", "max", "leaseMs", "waitMs", "takeoverMs", "maxTakeovers"})
+	o.OnlyKnown()
 	if o.Err != nil {
 		return nil, o.Err
 	}

@@ -28,7 +28,7 @@ func (api *API) giveBack(c *gin.Context) error {
 		return err
 	}
 	instance, message := o.Required("instance"), o.Text("message", maxMessageBytes)
-	if o.Only([]string{"instance", "message"}); message == "" {
+	if o.OnlyKnown(); message == "" {
 		o.Fail("message", "is missing")
 	}
 	if o.Err != nil {

@@ -138,6 +138,7 @@ func (a *answer) finish(res Result, index uint64) error {
 
 // fail answers with the problem of err: as the whole answer, or as the last line if the answer has begun.
 func (a *answer) fail(err error) error {
+	err = response.HowToCreate(err, response.CreateRun)
 	a.end()
 	if !a.opened {
 		return err

@@ -9,11 +9,12 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/internal/names"
 	"github.com/runlog/runlog/gateway/response"
 )
 
 // LabelFilter stands for all parameters of the form metadata.NAME.
-const LabelFilter = "metadata.NAME"
+const LabelFilter = names.Label
 
 // filterWords are the names of the filters of all routes, and names that programs try in their place. They are in lower case,
 // and have no "_" and no "-".
@@ -37,8 +38,17 @@ func isFilter(parameter string) bool {
 	})
 }
 
+// Filters returns the filters among the parameters of a route.
+func Filters(parameters []string) (filters []string) {
+	for _, name := range parameters {
+		if isFilter(name) {
+			filters = append(filters, name)
+		}
+	}
+	return filters
+}
+
 // RefuseFilters returns an error for a parameter that looks like a filter, unless it is one of those that the route applies.
-// Other parameters that a route does not know are ignored.
 func RefuseFilters(c *gin.Context, applied []string) error {
 	if c.Request.URL.RawQuery == "" {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/internal/names"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -90,10 +91,6 @@ func HeldETag(h http.Header, etag string) (held string, ok bool) {
 	return "", false
 }
 
-// lastEventIDs are the parameters with which EventSource polyfills send the last event id. They use them if
-// they cannot set headers, or to avoid a preflight request.
-var lastEventIDs = []string{"lastEventId", "last-event-id", "last_event_id", "evs_last_event_id"}
-
 // LastEventID returns the id of the last event that an EventSource has received, and the part of the request
 // that contains it. An EventSource sends an empty id before the first event. That counts as no id.
 func (q *Query) LastEventID(h http.Header) (id, in, name string) {
@@ -104,7 +101,7 @@ func (q *Query) LastEventID(h http.Header) (id, in, name string) {
 	if id != "" {
 		return id, "header", "Last-Event-ID"
 	}
-	for _, name := range lastEventIDs {
+	for _, name := range names.LastEventIDs {
 		if id := q.Text(name); id != "" {
 			return id, "query", name
 		}

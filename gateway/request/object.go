@@ -2,6 +2,7 @@ package request
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/gateway/internal/names"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -25,8 +27,9 @@ const maxDepth = 2 * event.MaxDepth
 // member is absent.
 type Object struct {
 	members  map[string]gjson.Result
-	repeated string // a member that is there more than once; the last one counts
-	closed   bool   // Only has checked all names
+	known    []string // the fields of the route, if this is the whole body
+	repeated string   // a member that is there more than once; the last one counts
+	closed   bool     // Only has checked all names
 	Err      error
 }
 
@@ -64,6 +67,18 @@ func ParseObject(b []byte) (*Object, error) {
 	return o, nil
 }
 
+// ParseBody is [ParseObject] for the whole body of a request. It also reports the names that the route does not know.
+func ParseBody(c *gin.Context, b []byte) (*Object, error) {
+	o, err := ParseObject(b)
+	if err != nil {
+		return nil, err
+	}
+	if o.known, err = names.CheckFields(c, maps.Keys(o.members)); err != nil {
+		return nil, err
+	}
+	return o, nil
+}
+
 // Fail records an error about a member, unless there is an earlier error.
 func (o *Object) Fail(name, reason string) {
 	if o.Err == nil {
@@ -80,6 +95,13 @@ func (o *Object) Only(names []string) {
 		if !slices.Contains(names, sent) {
 			o.Fail(sent, "is not known; the members are "+strings.Join(names, ", "))
 		}
+	}
+}
+
+// OnlyKnown is [Object.Only] with the fields of the route, for an object from [ParseBody]. It also tolerates the given names.
+func (o *Object) OnlyKnown(tolerated ...string) {
+	if o.known != nil {
+		o.Only(slices.Concat(o.known, tolerated))
 	}
 }
 
@@ -252,8 +274,8 @@ func ReadObject(c *gin.Context) (*Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer b.Free() // ParseObject has made a copy
-	return ParseObject(b.In)
+	defer b.Free() // ParseBody has made a copy
+	return ParseBody(c, b.In)
 }
 
 // Required returns an id. It is an error if the member is missing.

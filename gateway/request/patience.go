@@ -2,11 +2,11 @@ package request
 
 import (
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/gin-gonic/gin"
 
+	"github.com/runlog/runlog/gateway/internal/prefer"
 	"github.com/runlog/runlog/internal/detour"
 )
 
@@ -14,16 +14,11 @@ import (
 // answer. A wait for the archive then ends a little earlier, so that the client learns the cause. So does a long poll.
 // As the RFC requires, a preference that is not understood is ignored.
 func LimitDetours(c *gin.Context) {
-	for _, header := range c.Request.Header["Prefer"] {
-		for preference := range strings.SplitSeq(header, ",") {
-			preference, _, _ = strings.Cut(preference, ";")
-			name, value, _ := strings.Cut(preference, "=")
-			seconds, err := strconv.ParseUint(strings.Trim(value, " \t\""), 10, 16)
-			if err == nil && seconds > 0 && strings.EqualFold(strings.TrimSpace(name), "wait") {
-				patience := time.Duration(seconds)*time.Second - answerMargin
-				c.Request = c.Request.WithContext(detour.WithPatience(c.Request.Context(), patience))
-				return
-			}
+	for value := range prefer.Values(c.Request.Header, "wait") {
+		if seconds, err := strconv.ParseUint(value, 10, 16); err == nil && seconds > 0 {
+			patience := time.Duration(seconds)*time.Second - answerMargin
+			c.Request = c.Request.WithContext(detour.WithPatience(c.Request.Context(), patience))
+			return
 		}
 	}
 }

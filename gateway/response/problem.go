@@ -16,7 +16,7 @@ import (
 
 // The codes of problems that do not come from the state machine.
 const (
-	codeBadRequest       = "bad_request"
+	CodeBadRequest       = "bad_request"
 	codeNotFound         = "not_found"
 	codeMethodNotAllowed = "method_not_allowed"
 	codeUnsupported      = "unsupported_media_type"
@@ -100,16 +100,17 @@ var problems = map[string]problemKind{
 	codeStreamNameTaken: {status: 409, title: "The name is taken", detail: "the stream of this name was deleted while forks read it; the name is free once they are gone"},
 	codeForkSourceGone:  {status: 409, title: "The fork's source was deleted", detail: "the stream to fork was deleted; only its existing forks can still read it"},
 
-	codeBadRequest:       {status: 400, title: "The request cannot be understood"},
-	codeNotFound:         {status: 404, title: "No such resource", detail: "nothing is served at this path"},
+	CodeBadRequest:       {status: 400, title: "The request cannot be understood"},
+	codeNotFound:         {status: 404, title: "No such resource", detail: "nothing is served at this path; the manual of this node lists the routes at /docs/reference/api.md"},
 	codeMethodNotAllowed: {status: 405, title: "Method not allowed", detail: "this path does not support this method; see the Allow header"},
 	codeUnsupported:      {status: 415, title: "Unsupported encoding", detail: "the body must be sent without a Content-Encoding"},
 	codeOverloaded:       {status: 429, title: "Too much at once", detail: "too many requests are waiting; nothing was done", retry: true},
 	CodeNoSpace: {status: 503, title: "The disks are nearly full", detail: "the cluster has no space for more; nothing was written. " +
 		"You can still read runs, end them and delete them", retry: true},
 	CodeUnavailable: {status: 503, title: "Not available now", detail: "there is no leader, or this node is too far behind; nothing was written", retry: true},
-	codeOutcomeUnknown: {status: 504, title: "The outcome is unknown", detail: "the request may or may not have been carried out; repeating it is safe " +
-		"with the same producer headers, expected offset or Idempotency-Key"},
+	codeOutcomeUnknown: {status: 504, title: "The outcome is unknown", detail: "the request may or may not have been carried out; " +
+		"an append is safe to repeat with the same producer headers or Expected-Offset; " +
+		"for other requests, see /docs/reference/api.md#repeated-requests"},
 	CodeChangesGone:   {status: 410, title: "No longer kept"},
 	CodeOriginRefused: {status: 403, title: "The request comes from another site's page"},
 	codeUpgrading:     {status: 503, title: "An upgrade is under way", detail: "not every member of the cluster supports this operation yet, or one runs with --hold-level; nothing was written", retry: true},
@@ -240,10 +241,10 @@ func find(err error) Problem {
 	case errors.As(err, &refusal) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		return NewProblem(refusal.Code(), refusal.Error(), refusal)
 	case errors.As(err, &input):
-		return NewProblem(codeBadRequest, input.Error(), input)
+		return NewProblem(CodeBadRequest, input.Error(), input)
 	case errors.Is(err, event.ErrBadCursor):
 		input = &inputError{"query", "cursor", "did not come from an earlier page"}
-		return NewProblem(codeBadRequest, input.Error(), input)
+		return NewProblem(CodeBadRequest, input.Error(), input)
 	case errors.As(err, &tooLong):
 		e := &event.TooLarge{What: "bytes in the body", Limit: int(tooLong.Limit)}
 		return NewProblem(e.Code(), e.Error(), e)

@@ -61,7 +61,7 @@ func (c coding) Problem() (code string, fields any) { return string(c), nil }
 func TestOtherProblems(t *testing.T) {
 	t.Parallel()
 	errs := map[string]error{
-		codeBadRequest:      Invalid("query", "from", "is odd"),
+		CodeBadRequest:      Invalid("query", "from", "is odd"),
 		CodeInternal:        errors.New("anything"),
 		CodeChangesGone:     coding(CodeChangesGone),
 		CodeOriginRefused:   coding(CodeOriginRefused),

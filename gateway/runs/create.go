@@ -43,8 +43,8 @@ func (api *API) createRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	o, err := request.ParseObject(b.In)
-	b.Free() // ParseObject copies
+	o, err := request.ParseBody(c, b.In)
+	b.Free() // ParseBody copies
 	if err != nil {
 		return err
 	}

@@ -13,12 +13,9 @@ import (
 	"github.com/runlog/runlog/internal/timetable"
 )
 
-// members are all that a request can have. With an ignored "timezone", the runs would come at the wrong hour. The last five
-// are ignored, so that a client can send a schedule back as it has read it.
-var members = []string{
-	"cron", "zone", "input", "paused", "agent", "limit", "priority", "timeoutMs", "metadata", "retainMs",
-	"scheduleId", "next", "lastRunId", "expiresAt", "skipped",
-}
+// readOnly are the fields that only a response has. They are ignored, so that a client can send a schedule back as it has read
+// it. Other unknown fields are rejected: with an ignored "timezone", the runs would come at the wrong hour.
+var readOnly = []string{"scheduleId", "next", "lastRunId", "expiresAt", "skipped"}
 
 // maxTextBytes limits an expression and a zone. Lists of all minutes, hours and days fit.
 const maxTextBytes = 512
@@ -37,7 +34,7 @@ func parseSchedule(id event.ScheduleID, o *request.Object) (*event.PutSchedule, 
 	if _, sent := o.Get("paused"); sent {
 		cmd.Paused = new(o.Flag("paused", false))
 	}
-	if o.Only(members); cmd.Plan.Cron == "" {
+	if o.OnlyKnown(readOnly...); cmd.Plan.Cron == "" {
 		o.Fail("cron", "is missing")
 	}
 	switch _, err := timetable.Parse(cmd.Plan.Cron, cmd.Plan.Zone, time.Now()); {

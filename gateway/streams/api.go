@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/internal/names"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -33,10 +34,13 @@ func (api *API) Routes(route request.Router) {
 	route(http.MethodGet, "/v1/streams", access.Some(event.MayRead), api.streams.plain.list)
 	for _, prefix := range prefixes {
 		path := prefix + "*name"
-		route(http.MethodPut, path, access.InHandler, api.onStream(api.create))
-		route(http.MethodPost, path, access.InHandler, api.onStream(api.append))
-		route(http.MethodGet, path, access.InHandler, api.onStream(api.get))
-		route(http.MethodDelete, path, access.InHandler, api.onStream(api.delete))
+		serve := func(method string, h func(*gin.Context, stream) error) {
+			route(method, path, access.InHandler, api.onStream(names.Of(method, path), h))
+		}
+		serve(http.MethodPut, api.create)
+		serve(http.MethodPost, api.append)
+		serve(http.MethodGet, api.get)
+		serve(http.MethodDelete, api.delete)
 		route(http.MethodOptions, path, access.Nothing, optionsStream)
 	}
 }
@@ -46,7 +50,7 @@ func (api *API) Routes(route request.Router) {
 const maxBody = event.MaxEventBytes + 2<<20
 
 // onStream returns the handler of an operation on the stream in the path.
-func (api *API) onStream(h func(*gin.Context, stream) error) request.Handler {
+func (api *API) onStream(known *names.Route, h func(*gin.Context, stream) error) request.Handler {
 	return func(c *gin.Context) error {
 		BrowserHeaders(c.Writer.Header())
 		name, err := nameOf(c)
@@ -67,6 +71,9 @@ func (api *API) onStream(h func(*gin.Context, stream) error) request.Handler {
 			return err
 		}
 		if err := allow(c, s); err != nil {
+			return err
+		}
+		if err := known.Check(c); err != nil {
 			return err
 		}
 		if err := api.setCondition(c, s); err != nil {
@@ -208,7 +215,7 @@ func (api *API) append(c *gin.Context, s stream) error {
 	res, index, err := s.append(c.Request.Context(), r)
 	if err != nil {
 		refusalHeaders(c.Writer.Header(), r, err)
-		return bodyInput(err) // b may still be read, so it is not freed
+		return response.HowToCreate(bodyInput(err), "send PUT to the same path") // b may still be read, so it is not freed
 	}
 	b.Free()
 	replica.SetToken(c, index)

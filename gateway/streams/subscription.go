@@ -13,6 +13,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/internal/names"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -81,6 +82,9 @@ func (api *subscriptionAPI) controlled(c *gin.Context) error {
 	raw := strings.TrimPrefix(strings.TrimPrefix(c.Param("name"), "/"), controlPrefix+"/")
 	switch parts := strings.SplitN(raw, "/", 4); {
 	case raw == "jwks.json" && c.Request.Method == http.MethodGet:
+		if err := new(names.Route).Check(c); err != nil {
+			return badControl(err.Error())
+		}
 		return api.getSigningKeys(c)
 	case len(parts) >= 2 && parts[0] == "subscriptions":
 		id, err := url.PathUnescape(parts[1])
@@ -99,6 +103,9 @@ func (api *subscriptionAPI) subscription(c *gin.Context, id event.SubscriptionID
 		if err := allowControl(c, id, action); err != nil {
 			return err
 		}
+	}
+	if err := names.OfSubscription(method, action).Check(c); err != nil {
+		return badControl(err.Error())
 	}
 	switch {
 	case action == "" && method == http.MethodPut:
@@ -188,17 +195,17 @@ func (api *subscriptionAPI) addStreams(c *gin.Context, id event.SubscriptionID) 
 	if err != nil {
 		return badControl(err.Error())
 	}
-	names, err := nameList(o)
+	added, err := nameList(o)
 	if err != nil {
 		return err
 	}
-	if len(names) == 0 {
+	if len(added) == 0 {
 		return badControl("streams must name at least one stream")
 	}
 	if s, err := api.fresh(c, id); err == nil && s.Config.Ready != nil {
 		return badControl("a subscription to ready runs cannot have streams")
 	}
-	return api.done(c, &event.LinkStreams{ID: id, Add: names})
+	return api.done(c, &event.LinkStreams{ID: id, Add: added})
 }
 
 // showSubscription answers with a subscription.

@@ -52,7 +52,7 @@ func (api *API) call(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	wanted, err := parseCalls(b.In, &caller)
+	wanted, err := parseCalls(c, b.In, &caller)
 	if err == nil {
 		err = api.create(ctx, &caller, wanted)
 	}
@@ -101,13 +101,13 @@ func refusalCause(message string) []byte {
 }
 
 // parseCalls reads the request. A fault in one call is that call's result, because the others belong to other steps.
-func parseCalls(body []byte, caller *event.Run) ([]calling, error) {
-	o, err := request.ParseObject(body)
+func parseCalls(c *gin.Context, body []byte, caller *event.Run) ([]calling, error) {
+	o, err := request.ParseBody(c, body)
 	if err != nil {
 		return nil, err
 	}
 	list := gjson.ParseBytes(o.Raw("calls", gjson.Result.IsArray, "an array of calls")).Array()
-	if o.Only([]string{"calls"}); len(list) == 0 || len(list) > event.MaxCallsAtOnce {
+	if o.OnlyKnown(); len(list) == 0 || len(list) > event.MaxCallsAtOnce {
 		o.Fail("calls", "must have 1 to "+strconv.Itoa(event.MaxCallsAtOnce)+" calls")
 	}
 	var calls []calling

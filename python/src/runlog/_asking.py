@@ -65,7 +65,7 @@ class Asking:
     async def is_open(self) -> bool:
         """Returns whether the cluster has no access control."""
         if self._is_open is None:
-            self._is_open = bool((await self._nodes.read("/v1/access")).get("open"))
+            self._is_open = bool((await self._nodes.send("GET", "/v1/access")).get("open"))
         return self._is_open
 
     async def _create(self, body: Json, headers: Json) -> str:

@@ -43,7 +43,7 @@ class Levels:
         """Returns whether the cluster has a level now."""
         if self._known < level:
             try:
-                access = await self._nodes.read("/v1/access", patience=patience)
+                access = await self._nodes.send("GET", "/v1/access", patience=patience)
                 self._known = max(self._known, int(access.get("level") or 0))
             except RunlogError as error:
                 if error.code != "not_found":  # that is a node from before access control
