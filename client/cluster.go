@@ -107,23 +107,24 @@ const membershipPatience = 15 * time.Second
 // Backup opens a backup of one node's state. The caller closes it. The backup is complete only if it can be
 // read to its end and its checksum matches. `runlog verify` checks both.
 func (c *operator) Backup(ctx context.Context) (io.ReadCloser, error) {
-	var last error
+	var cause error
 	start := c.current.Load()
 	for n := range c.all {
-		req, err := c.request(ctx, c.next(start, n), &call{method: http.MethodGet, path: "/v1/backup", header: http.Header{"Accept": {"application/octet-stream"}}})
+		at := c.next(start, n)
+		req, err := c.request(ctx, at, &call{method: http.MethodGet, path: "/v1/backup", header: http.Header{"Accept": {"application/octet-stream"}}})
 		if err != nil {
 			return nil, err
 		}
 		resp, err := c.http.Do(req)
 		if err != nil {
-			last = err
+			cause = clearest(cause, c.withProxy(at, err))
 			continue
 		}
 		if hasType(resp, "application/octet-stream") {
 			return resp.Body, nil
 		}
-		last = readProblem(resp)
+		cause = clearest(cause, c.withProxy(at, readProblem(resp)))
 		resp.Body.Close()
 	}
-	return nil, fmt.Errorf("backup: %w: %w", ErrUnavailable, last)
+	return nil, fmt.Errorf("backup: %w: %w", ErrUnavailable, cause)
 }

@@ -43,6 +43,7 @@ func (f *follower) follow(ctx context.Context) error {
 	for failures := 0; ; {
 		began, from := time.Now(), f.place()
 		how, alive, err := f.connect(ctx, at)
+		err = f.s.withProxy(at, err)
 		cause = clearest(cause, err)
 		untried--
 		switch {

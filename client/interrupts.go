@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"net/url"
 	"strconv"
 
 	"github.com/runlog/runlog/event"
@@ -13,8 +12,13 @@ import (
 // Interrupts lists the questions of all threads, the newest first. The zero query selects those that wait for an answer.
 // It requests the next page when the loop needs it. The sequence ends after the last question or with an error.
 func (c *threads) Interrupts(ctx context.Context, q event.InterruptQuery) iter.Seq2[event.ListedInterrupt, error] {
+	return c.InterruptsWith(ctx, q, Read{})
+}
+
+// InterruptsWith is like [Client.Interrupts], but each page is as fresh as r requires.
+func (c *threads) InterruptsWith(ctx context.Context, q event.InterruptQuery, r Read) iter.Seq2[event.ListedInterrupt, error] {
 	return func(yield func(event.ListedInterrupt, error) bool) {
-		v := url.Values{}
+		v := r.query()
 		setText(v, "status", string(q.Status))
 		setText(v, "prefix", q.Prefix)
 		setText(v, "threadId", string(q.ThreadID))

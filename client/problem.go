@@ -11,8 +11,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Errors that are not refusals. Match them with errors.Is. The returned error also wraps the last error that
-// occurred.
+// Errors that are not refusals. Match them with errors.Is. The returned error also wraps the error of one attempt.
+// It prefers the answer of a node to a failed connection.
 var (
 	// ErrUnavailable means that no server accepted the request in time. Nothing was written.
 	ErrUnavailable = errors.New("no server accepted the request")

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"maps"
 	"net/url"
 	"strconv"
 
@@ -129,6 +130,12 @@ func (c *Client) events(ctx context.Context, id event.RunID, q EventsQuery, quer
 // Runs lists the runs that q selects. It requests the next page when the loop needs it. q.Limit is the page
 // size. The sequence ends after the last run or with an error.
 func (c *Client) Runs(ctx context.Context, q event.RunQuery) iter.Seq2[event.Run, error] {
+	return c.RunsWith(ctx, q, Read{})
+}
+
+// RunsWith is like [Client.Runs], but each page is as fresh as r requires. A program that changes the listed runs needs
+// [Read.Linearizable].
+func (c *Client) RunsWith(ctx context.Context, q event.RunQuery, r Read) iter.Seq2[event.Run, error] {
 	return func(yield func(event.Run, error) bool) {
 		if err := c.checkRunQuery(ctx, q); err != nil {
 			yield(event.Run{}, fmt.Errorf("list runs: %w", err))
@@ -136,7 +143,9 @@ func (c *Client) Runs(ctx context.Context, q event.RunQuery) iter.Seq2[event.Run
 		}
 		for {
 			var page event.RunPage
-			if err := c.list(ctx, "/v1/runs", runQuery(q), q.Summary, &page); err != nil {
+			query := runQuery(q)
+			maps.Copy(query, r.query())
+			if err := c.list(ctx, "/v1/runs", query, q.Summary, &page); err != nil {
 				yield(event.Run{}, fmt.Errorf("list runs: %w", err))
 				return
 			}

@@ -43,6 +43,8 @@ type servers struct {
 	level atomic.Uint64
 	// authorization is the header that every request has. It is empty for an open cluster.
 	authorization string
+	// ownTransport says that http is from newTransport, and so uses the proxy of the environment.
+	ownTransport bool
 }
 
 func newServers(cfg Config) (*servers, error) {
@@ -56,6 +58,7 @@ func newServers(cfg Config) (*servers, error) {
 	}
 	s := &servers{
 		authorization: credential,
+		ownTransport:  cfg.HTTPClient == nil,
 
 		probing: make(chan struct{}, 1),
 		http:    cfg.HTTPClient,
@@ -138,6 +141,7 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 				maybe = foreigners.maybe
 			}
 		}
+		f.err = s.withProxy(at, f.err)
 		if p, ok := errors.AsType[*Problem](f.err); f.final || s.lost(n, f.err) || ok && r.finalCode != "" && p.Code == r.finalCode {
 			s.current.Store(at)
 			if maybe {
@@ -150,7 +154,7 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 			cause = clearest(cause, f.err)
 		}
 		if f.ambiguous && !r.repeatable {
-			return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, cause)
+			return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, f.err)
 		}
 		s.log.DebugContext(ctx, "attempt failed", "server", s.all[at].Host, "attempt", n+1, "error", f.err)
 		if !s.pause(waiting, n, f.retryAfter) {
@@ -267,15 +271,6 @@ func announcePatience(req *http.Request, patience time.Duration) {
 	if patience >= time.Second {
 		req.Header.Set("Prefer", "wait="+strconv.Itoa(int(patience.Round(time.Second/10)/time.Second)))
 	}
-}
-
-// clearest returns the error that a call reports after one more attempt has failed. A node that cannot read the archive,
-// or the page of a proxy, says more than a node that is down, or than a last attempt that had too little time.
-func clearest(earlier, last error) error {
-	if _, answered := errors.AsType[*Problem](last); !answered && (errors.Is(earlier, event.ErrArchiveUnavailable) || foreign(earlier) != nil) {
-		return earlier
-	}
-	return last
 }
 
 // silence returns errSilent if the watchdog ended the attempt. Otherwise it returns err.

@@ -35,7 +35,7 @@ type agentsListCmd struct {
 
 // Run prints the listing.
 func (c *agentsListCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (c *pauseTarget) set(ctx context.Context, t *cli.Terminal, paused bool) err
 	if c.All == (c.Agent != nil) {
 		return cli.UsageError("name one agent, or use --all")
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (c *agentsSetCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	default:
 		patch.Concurrency = &n
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

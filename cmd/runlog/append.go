@@ -37,7 +37,7 @@ const appendPatience = 20 * time.Second
 // Run appends until the input ends. It checks a file first, and writes nothing if any line is invalid. It sends
 // events from a pipe as they arrive; events that arrive together are sent together.
 func (c *appendCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.PatientClient(appendPatience)
+	cl, err := c.ConnectPatiently(ctx, t, appendPatience)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func (c *askCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	case c.RunTimeout != 0 && c.RunTimeout < time.Millisecond:
 		return cli.UsageError("--run-timeout must be at least 1ms")
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

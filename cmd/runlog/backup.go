@@ -67,7 +67,7 @@ func (c *backupCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	case c.FromArchive == nil && (c.Cluster != "" || c.Until != nil):
 		return cli.UsageError("--cluster and --until need --from-archive")
 	case c.FromArchive == nil:
-		return c.save(t, func(w io.Writer) error { return c.fromNode(ctx, w) })
+		return c.save(t, func(w io.Writer) error { return c.fromNode(ctx, t, w) })
 	}
 	var how backup.Replayed
 	err := c.save(t, func(w io.Writer) (err error) {
@@ -110,8 +110,8 @@ func (c *backupCmd) save(t *cli.Terminal, write func(io.Writer) error) (err erro
 	return nil
 }
 
-func (c *backupCmd) fromNode(ctx context.Context, w io.Writer) error {
-	cl, err := c.Client()
+func (c *backupCmd) fromNode(ctx context.Context, t *cli.Terminal, w io.Writer) error {
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,7 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.Check(c.RunID != "", c.query() != event.RunQuery{}); err != nil {
 		return err
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	switch {
 	case err != nil:
 		return err
@@ -80,7 +80,7 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *cancelCmd) cancelNamed(ctx context.Context, cl *client.Client, t *cli.Terminal) error {
 	run, err := c.send(ctx, cl, c.RunID)
 	if errors.Is(err, event.ErrRunEnded) {
-		if ended, readErr := cl.Run(ctx, c.RunID, client.View{}); readErr == nil && pendingQuestions(&ended) > 0 {
+		if ended, readErr := cl.Run(ctx, c.RunID, client.View{Read: cli.Latest}); readErr == nil && pendingQuestions(&ended) > 0 {
 			return fmt.Errorf("%w. It has %s, which --questions cancels", err, cli.Plural(uint64(pendingQuestions(&ended)), "open question"))
 		}
 	}
@@ -161,7 +161,7 @@ func (c *cancelCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Te
 	q.Status, q.Limit = event.StatusRunning, event.MaxRunLimit
 	var runs []event.Run
 	var spared uint64
-	lists := []iter.Seq2[event.Run, error]{cl.Runs(ctx, q)}
+	lists := []iter.Seq2[event.Run, error]{cl.RunsWith(ctx, q, cli.Latest)}
 	if c.Questions {
 		lists = append(lists, askers(ctx, cl, q))
 	}

@@ -17,7 +17,7 @@ func askers(ctx context.Context, cl *client.Client, q event.RunQuery) iter.Seq2[
 		if q.Wait != "" { // it selects only open runs
 			return
 		}
-		for run, err := range cl.Runs(ctx, q) {
+		for run, err := range cl.RunsWith(ctx, q, cli.Latest) {
 			if (err != nil || pendingQuestions(&run) > 0) && !yield(run, err) {
 				return
 			}
@@ -53,7 +53,7 @@ func (c *cancelCmd) reportQuestions(ctx context.Context, cl *client.Client, t *c
 func (c *cancelCmd) countQuestions(ctx context.Context, cl *client.Client, ending []event.Run) (total int, err error) {
 	open := map[event.RunID]int{} // by the run that has asked
 	for _, run := range ending {
-		for i, err := range cl.Interrupts(ctx, event.InterruptQuery{ThreadID: run.ThreadID, Status: event.InterruptResolved}) {
+		for i, err := range cl.InterruptsWith(ctx, event.InterruptQuery{ThreadID: run.ThreadID, Status: event.InterruptResolved}, cli.Latest) {
 			if err != nil {
 				return 0, err
 			}

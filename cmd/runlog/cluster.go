@@ -85,7 +85,7 @@ type clusterTransferCmd struct{ cli.Connection }
 
 // Run sends the request and waits until another node leads.
 func (c *clusterTransferCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -126,14 +126,15 @@ func nextLeader(ctx context.Context, cl *client.Client, old string) (string, err
 		case <-ctx.Done():
 			return "", errors.New("the asked node knows no leader: see runlog cluster status")
 		case <-tick.C:
+			_ = cl.PreferCurrentNode(ctx) // the others may elect a leader without this node
 		}
 	}
 }
 
 // clientWithLeader returns a client when there is a leader. Only the leader can change the members. Without a
 // leader such a request would end with an unknown outcome.
-func clientWithLeader(ctx context.Context, c *cli.Connection) (*client.Client, error) {
-	cl, err := c.Client()
+func clientWithLeader(ctx context.Context, t *cli.Terminal, c *cli.Connection) (*client.Client, error) {
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return nil, err
 	}

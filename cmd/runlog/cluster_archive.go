@@ -30,7 +30,7 @@ func (c *clusterArchiveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	status, err := c.send(ctx, change)
+	status, err := c.send(ctx, t, change)
 	if err != nil {
 		return err
 	}
@@ -76,8 +76,8 @@ func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
 }
 
 // send makes the change, if there is one, and returns the status.
-func (c *clusterArchiveCmd) send(ctx context.Context, change event.ArchiveChange) (event.ArchiveStatus, error) {
-	cl, err := c.Client()
+func (c *clusterArchiveCmd) send(ctx context.Context, t *cli.Terminal, change event.ArchiveChange) (event.ArchiveStatus, error) {
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return event.ArchiveStatus{}, err
 	}
@@ -85,7 +85,7 @@ func (c *clusterArchiveCmd) send(ctx context.Context, change event.ArchiveChange
 	if err != nil || change == (event.ArchiveChange{}) {
 		return status, err
 	}
-	if cl, err = c.PatientClient(archivePatience); err != nil {
+	if cl, err = c.ConnectPatiently(ctx, t, archivePatience); err != nil {
 		return status, err
 	}
 	status, err = cl.SetArchive(ctx, change)

@@ -33,7 +33,7 @@ func (c *clusterAddCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return cli.UsageError(err.Error())
 	}
-	cl, err := clientWithLeader(ctx, &c.Connection)
+	cl, err := clientWithLeader(ctx, t, &c.Connection)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ type clusterRemoveCmd struct {
 
 // Run sends the request and waits for the answer.
 func (c *clusterRemoveCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := clientWithLeader(ctx, &c.Connection)
+	cl, err := clientWithLeader(ctx, t, &c.Connection)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (c *importCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if len(c.Prefix) > importer.MaxPrefixBytes || event.CheckID("prefix", c.Prefix+"x") != nil {
 		return cli.UsageError(fmt.Sprintf("--prefix must have at most %d bytes, and no control characters", importer.MaxPrefixBytes))
 	}
-	cl, err := c.PatientClient(appendPatience)
+	cl, err := c.ConnectPatiently(ctx, t, appendPatience)
 	if err != nil {
 		return err
 	}

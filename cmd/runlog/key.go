@@ -112,7 +112,7 @@ func (c *keyCreateCmd) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if c.Expires < 0 {
 		return cli.UsageError("--expires must not be negative")
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ type keyListCmd struct {
 
 // Run lists the keys that the caller may see.
 func (c *keyListCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (c *keyRotateCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Grace < 0 {
 		return cli.UsageError("--grace must not be negative")
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ type keyRevokeCmd struct {
 
 // Run revokes a key.
 func (c *keyRevokeCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -261,7 +261,7 @@ func (c *keyTicketCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Expires <= 0 || c.Expires > 24*time.Hour {
 		return cli.UsageError("--expires must be more than 0 and at most 24h")
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

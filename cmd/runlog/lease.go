@@ -39,7 +39,7 @@ func (c *leaseAcquireCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Steal && c.IfEpoch == nil {
 		return cli.UsageError("--steal requires --if-epoch, the epoch of the lease to take")
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ type leaseRenewCmd struct {
 
 // Run renews the lease and says whether somebody has requested the end of the run.
 func (c *leaseRenewCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -129,8 +129,8 @@ type leaseReleaseCmd struct {
 }
 
 // Run releases the lease and prints nothing.
-func (c *leaseReleaseCmd) Run(ctx context.Context) error {
-	cl, err := c.Client()
+func (c *leaseReleaseCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ const hookPatience = 20 * time.Second
 
 // Run releases the runs and prints them.
 func (c *leaseReleaseAllCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.PatientClient(hookPatience)
+	cl, err := c.ConnectPatiently(ctx, t, hookPatience)
 	if err != nil {
 		return err
 	}

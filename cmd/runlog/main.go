@@ -20,6 +20,7 @@ import (
 	"github.com/runlog/runlog/cmd/runlog/internal/bench"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/cmd/runlog/internal/demo"
+	"github.com/runlog/runlog/internal/webproxy"
 )
 
 // commandLine has all commands and global flags.
@@ -153,10 +154,7 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 		kong.BindTo(ctx, (*context.Context)(nil)),
 		kong.Bind(t, &cl),
 	)
-	if len(args) == 0 {
-		args = []string{"--help"}
-	}
-	cmd, err := parser.Parse(args)
+	cmd, err := parser.Parse(withHelpFlag(args))
 	if exited >= 0 {
 		return exited // --help
 	}
@@ -179,6 +177,8 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	case errors.As(err, new(cli.UsageError)):
 		fmt.Fprintf(t.Err, "runlog: %s\n", cli.OneLine(err.Error()))
 		return exitUsage
+	case errors.As(err, new(*webproxy.Error)) && cli.Distrust(err) == "": // a failed connection says nothing about the nodes
+		fmt.Fprintf(t.Err, "runlog: %s\n", cli.OneLine(err.Error()))
 	case errors.Is(err, client.ErrUnavailable) && errors.Is(err, syscall.ECONNREFUSED):
 		fmt.Fprintf(t.Err, "runlog: %s. Is the cluster running? \"runlog dev\" starts one on this machine\n", cli.OneLine(err.Error()))
 	case errors.Is(err, client.ErrUnavailable) && errors.Is(err, syscall.ECONNRESET):
@@ -190,19 +190,6 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 		fmt.Fprintf(t.Err, "runlog: %s\n", strings.ReplaceAll(cli.Printable(err.Error()), "\n", "\n  "))
 	}
 	return exitFailed
-}
-
-// explain returns the text of a parser error. An unknown command is named as such.
-func explain(err error) string {
-	var parse *kong.ParseError
-	word, unexpected := strings.CutPrefix(err.Error(), "unexpected argument ")
-	if !unexpected || !errors.As(err, &parse) {
-		return err.Error()
-	}
-	if group := parse.Context.Selected(); group == nil || !group.Leaf() {
-		return fmt.Sprintf("there is no command %s; --help lists the commands", word)
-	}
-	return err.Error()
 }
 
 func newParser(cl *commandLine, options ...kong.Option) *kong.Kong {

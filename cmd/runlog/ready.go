@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/internal/sleep"
+	"github.com/runlog/runlog/internal/webproxy"
 )
 
 // readyCmd asks nodes whether they can serve requests. It is for health checks of containers and for scripts.
@@ -90,6 +91,10 @@ func answers(ctx context.Context, hc *http.Client, url string) error {
 	if err != nil {
 		return cli.UsageError(err.Error())
 	}
+	return webproxy.Explain(expectOK(hc, req), req.URL)
+}
+
+func expectOK(hc *http.Client, req *http.Request) error {
 	resp, err := hc.Do(req)
 	const secured = ". For a secure node, use https:// and its access file with --access, or ask its --metrics-addr"
 	if err != nil && cli.Distrust(err) != "" {
@@ -100,10 +105,10 @@ func answers(ctx context.Context, hc *http.Client, url string) error {
 	}
 	resp.Body.Close()
 	if resp.StatusCode == http.StatusBadRequest { // HTTP without TLS
-		return fmt.Errorf("%s answers %s%s", url, resp.Status, secured)
+		return fmt.Errorf("%s answers %s%s", req.URL, resp.Status, secured)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s", url, resp.Status)
+		return fmt.Errorf("%s answers %s", req.URL, resp.Status)
 	}
 	return nil
 }

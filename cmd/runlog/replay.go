@@ -22,7 +22,7 @@ type replayCmd struct {
 
 // Run replays until the input ends. It skips events that the run already has and appends the missing ones.
 func (c *replayCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

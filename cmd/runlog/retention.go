@@ -32,7 +32,7 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if _, err := c.change(event.Retention{}); err != nil {
 		return err // check the flags before the first request
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (c *retainCmd) Run(ctx context.Context, t *cli.Terminal) error {
 			return cli.UsageError("the term " + err.Error() + ", forever or default")
 		}
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ const mostCounted = 10_000
 // countEnded says how many runs without a retention of their own have ended before a time.
 func countEnded(ctx context.Context, cl *client.Client, cutoff event.Time) string {
 	var seen, due uint64
-	for r, err := range cl.Runs(ctx, event.RunQuery{Until: &cutoff, Ascending: true, Limit: event.MaxRunLimit}) {
+	for r, err := range cl.RunsWith(ctx, event.RunQuery{Until: &cutoff, Ascending: true, Limit: event.MaxRunLimit}, cli.Latest) {
 		if err != nil { // a key may operate without reading
 			return cli.OneLine(fmt.Sprintf("their number is unknown (%v)", err))
 		}

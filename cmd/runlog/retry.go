@@ -44,7 +44,7 @@ func (c *retryCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.Check(len(c.Runs) > 0, filtered); err != nil {
 		return err
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (c *retryCmd) selectRuns(ctx context.Context, cl *client.Client, t *cli.Ter
 		if q.Status, q.Limit = cmp.Or(q.Status, status), event.MaxRunLimit; q.Status != status {
 			continue
 		}
-		for run, err := range cl.Runs(ctx, q) {
+		for run, err := range cl.RunsWith(ctx, q, cli.Latest) {
 			if err != nil {
 				return nil, err
 			}

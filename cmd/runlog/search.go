@@ -25,7 +25,7 @@ func (c *searchCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Max < 0 {
 		return cli.UsageError("--max must not be negative")
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

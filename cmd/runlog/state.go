@@ -17,7 +17,7 @@ type stateCmd struct {
 
 // Run prints the state. Both output forms are JSON.
 func (c *stateCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

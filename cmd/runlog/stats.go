@@ -23,7 +23,7 @@ type statsCmd struct {
 
 // Run prints the statistics.
 func (c *statsCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ type stepsCmd struct {
 
 // Run prints the cause first, and then the tree.
 func (c *stepsCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

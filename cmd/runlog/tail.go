@@ -32,7 +32,7 @@ func (c *tailCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	case c.Thread != "" && c.From != 0:
 		return cli.UsageError("--from requires a run; for a thread use --after with a cursor")
 	}
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ type toolsCmd struct {
 
 // Run prints the tool history.
 func (c *toolsCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

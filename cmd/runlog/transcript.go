@@ -25,7 +25,7 @@ type transcriptCmd struct {
 
 // Run prints the transcript.
 func (c *transcriptCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Client()
+	cl, err := c.Connect(ctx, t)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ var ours = map[string][]string{
 	"archive":      {"event", "projection", "fsm", "raftlog", "internal/detour", "internal/diskspace", "internal/durable", "internal/nameless", "internal/rawjson"},
 	"lease":        {"event"},
 	"gateway":      {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/memory", "internal/rawjson", "internal/sse", "internal/timetable", "internal/version"},
-	"client":       {"event", "internal/rawjson", "internal/traceparent"},
+	"client":       {"event", "internal/rawjson", "internal/traceparent", "internal/webproxy"},
 	"host":         {"event", "client", "internal/address", "internal/rawjson", "internal/sse"},
 	"secure":       {"event", "internal/durable", "internal/firstbyte", "internal/socket"},
 	"docs":         {},
@@ -34,7 +34,7 @@ var ours = map[string][]string{
 	"server":       {"event", "projection", "internal/traceparent", "fsm", "archive", "raftlog", "gateway", "client", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/openfiles"},
 	"cmd/packages": {"gateway"},
 	"cmd/versions": {"js", "python", "internal/version"},
-	"cmd/runlog":   {"event", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "docs", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/rawjson"},
+	"cmd/runlog":   {"event", "projection", "fsm", "archive", "raftlog", "gateway", "server", "client", "docs", "host", "secure", "internal/address", "internal/dirlock", "internal/diskspace", "internal/durable", "internal/freeport", "internal/memory", "internal/openfiles", "internal/socket", "internal/rawjson", "internal/webproxy"},
 }
 
 // parts says which packages of this module one below another of ours may import, where that is less than its top folder may: so the

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net/url"
 	"strings"
 	"time"
@@ -36,6 +38,26 @@ func (f *CredentialFile) ReadAccess() (*client.Access, error) {
 
 // NoServers is the error of an access file that does not say where the cluster is.
 const NoServers = "--access: the file names no servers: add --server URL"
+
+// Latest is how a command reads what it is going to change. A node that is cut off would leave something out.
+var Latest = client.Read{Linearizable: true}
+
+// Connect returns a client that begins at a node that is up to date. If it finds only others, it warns.
+func (c *Connection) Connect(ctx context.Context, t *Terminal) (*client.Client, error) {
+	return c.ConnectPatiently(ctx, t, 0)
+}
+
+// ConnectPatiently is like [Connection.Connect], but the client retries for d.
+func (c *Connection) ConnectPatiently(ctx context.Context, t *Terminal, d time.Duration) (*client.Client, error) {
+	cl, err := c.PatientClient(d)
+	if err != nil {
+		return nil, err
+	}
+	if err := cl.PreferCurrentNode(ctx); err != nil {
+		fmt.Fprintf(t.Err, "warning: results can be out of date, and changes can fail. %s\n", OneLine(err.Error()))
+	}
+	return cl, nil
+}
 
 // Client returns a client for the cluster. It sets c.Server to the addresses that the client uses.
 func (c *Connection) Client() (*client.Client, error) { return c.PatientClient(0) }

@@ -99,7 +99,7 @@ func readValues[T any](ctx context.Context, j *Job, name event.StreamName) (valu
 // another tenant, or only the prefix of the stores. So they stay. If app has no threads, nothing shows that they are another user's.
 func (j *Job) reportNamesakes(ctx context.Context, tenant string, names []event.StreamName, report *Report) {
 	text := fmt.Sprintf("the store %q keeps %s. Unless that is another tenant, also erase the prefix %q", tenant, listOf(names), tenant+j.Prefix)
-	for _, err := range j.Client.ListThreads(ctx, client.ThreadListQuery{Prefix: tenant, Limit: 1}) {
+	for _, err := range j.Client.ListThreads(ctx, client.ThreadListQuery{Prefix: tenant, Limit: 1, Read: client.Read{Linearizable: true}}) {
 		if err == nil {
 			report.warn("For TanStack AI, %s.", text)
 			return

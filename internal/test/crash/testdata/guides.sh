@@ -27,7 +27,13 @@ follow() { # guide, text
 }
 
 url() { echo "http://$(grep '"http"' "$node/runlog.json" | cut -d'"' -f4)"; }
-counted() { for node in n1 n2 n3; do follow secure runlog_open_requests_total; done | awk '{ sum += $NF } END { print sum }'; }
+
+# watched follows the check for open requests. A command takes the place of its minute.
+watched() (
+	meanwhile=$1
+	sleep() { "$meanwhile" >&2; }
+	follow secure runlog_open_requests_total
+)
 
 for node in n1 n2 n3; do
 	cp "$(grep -l '"bootstrap"' "$node"/cluster.?)" "$node/runlog.json"
@@ -49,16 +55,21 @@ done
 follow secure 'key create'
 
 # No command sends a key without TLS, not even in a shell that still has the old addresses.
-before=$(counted)
-RUNLOG_SERVER=$forgotten runlog key create second --tenant acme --may read -o second.json
-RUNLOG_SERVER=$forgotten runlog doctor
-runlog runs --access backend.json
-runlog runs --access second.json
-[ "$(counted)" -eq "$before" ]
+commands() {
+	rm -f second.json
+	RUNLOG_SERVER=$forgotten runlog key create "second-$node" --tenant acme --may read -o second.json &&
+		RUNLOG_SERVER=$forgotten runlog doctor &&
+		runlog runs --access backend.json &&
+		runlog runs --access second.json
+}
+for node in n1 n2 n3; do
+	[ "$(watched commands)" = 'no open requests' ]
+done
 
-# The counter sees a client that has a credential, but no TLS.
-curl -fsS "$(url)/v1/runs" -H "Authorization: Bearer $(runlog key ticket --tenant acme --may read)"
-[ "$(counted)" -eq $((before + 1)) ]
+# The check sees a client that has a credential, but no TLS.
+without_tls() { curl -fsS "$(url)/v1/runs" -H "Authorization: Bearer $(runlog key ticket --tenant acme --may read)"; }
+seen=$(watched without_tls) && exit 1
+[ "$(grep '^>' <<<"$seen" | cut -d'"' -f2)" = 'GET /v1/runs' ]
 
 for node in n1 n2 n3; do
 	sed -i 's|, "transition": true||' "$node/runlog.json"

@@ -1,0 +1,42 @@
+package client
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/webproxy"
+)
+
+// clearest returns the error that a call reports after one more attempt has failed. An answer says more than a node that is
+// down, or than a last attempt that had too little time.
+func clearest(earlier, last error) error {
+	switch {
+	case isProblem(last):
+		return last
+	case errors.Is(earlier, event.ErrArchiveUnavailable), foreign(earlier) != nil:
+		return earlier
+	case isProblem(earlier), errors.As(earlier, new(*tls.CertificateVerificationError)), errors.Is(earlier, errSilent):
+		if isUnconnected(last) || errors.Is(last, errSilent) {
+			return earlier
+		}
+	}
+	return last
+}
+
+func isProblem(err error) bool { return errors.As(err, new(*Problem)) }
+
+// isUnconnected reports whether an attempt has got no connection.
+func isUnconnected(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
+}
+
+// withProxy names the proxy of the environment in the error of an attempt, unless a node has answered through it.
+func (s *servers) withProxy(at uint32, err error) error {
+	if !s.ownTransport || isProblem(err) && foreign(err) == nil || errors.As(err, new(event.Refusal)) {
+		return err
+	}
+	return webproxy.Explain(err, s.all[at])
+}

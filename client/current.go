@@ -1,0 +1,128 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+// headStart is how long PreferCurrentNode asks only the first server, and how long it waits for a better answer than one that it has.
+const headStart = 250 * time.Millisecond
+
+// standing says how current the state of a node is. A higher value is better.
+type standing int
+
+const (
+	unreached standing = iota
+	outside            // it is no member, or its files are closed
+	behind             // it is a member, but has no leader or lacks entries
+	untold             // a proxy does not pass the question on
+	upToDate
+)
+
+// candidate is what one server has said about itself.
+type candidate struct {
+	at       uint32
+	standing standing
+	reason   string // why it is outside or behind
+}
+
+// PreferCurrentNode makes the next calls begin at a node that is in contact with the leader and has caught up. Otherwise a
+// node that is cut off, or was removed, answers reads from its old state. It does not wait for an election.
+//
+// If it finds only outdated nodes, it chooses one of them, and the error says what that node lacks. The client stays usable. If no
+// node answers, the result is nil, and the next call reports the cause. Only [Read.Linearizable] guarantees a current read.
+func (c *operator) PreferCurrentNode(ctx context.Context) error {
+	best := c.bestCandidate(ctx)
+	c.current.Store(best.at)
+	if best.reason != "" {
+		return fmt.Errorf("%s is not ready: %s", c.all[best.at].Host, best.reason)
+	}
+	return nil
+}
+
+// bestCandidate asks the other servers only if the current one is slow or not up to date.
+func (c *operator) bestCandidate(ctx context.Context) candidate {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	ctx, cancel := context.WithTimeout(ctx, c.attempt)
+	defer cancel()
+	start, answers := c.current.Load(), make(chan candidate, len(c.all))
+	ask := func(n int) {
+		requests.Go(func() { answers <- c.askReadiness(ctx, c.next(start, n)) })
+	}
+	askOthers := sync.OnceFunc(func() {
+		for n := 1; n < len(c.all); n++ {
+			ask(n)
+		}
+	})
+	ask(0)
+	best, slow := candidate{at: start}, time.After(headStart)
+	var enough <-chan time.Time
+	for left := len(c.all); left > 0; askOthers() {
+		select {
+		case <-slow:
+		case <-enough:
+			return best
+		case got := <-answers:
+			left--
+			if got.standing == upToDate {
+				return got
+			}
+			if got.standing > best.standing {
+				best, enough = got, time.After(headStart)
+			}
+		}
+	}
+	return best
+}
+
+// readinessCheck is one condition in the response of /readyz. Only a credential that may observe gets the detail.
+type readinessCheck struct {
+	Name, Detail string
+	OK           bool
+}
+
+func (c *operator) askReadiness(ctx context.Context, at uint32) candidate {
+	req, err := c.request(ctx, at, &call{method: http.MethodGet, path: "/readyz"})
+	if err != nil {
+		return candidate{at: at}
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return candidate{at: at}
+	}
+	defer resp.Body.Close()
+	var got struct{ Checks []readinessCheck }
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxProblemBytes))
+	switch {
+	case err == nil && json.Unmarshal(body, &got) == nil && len(got.Checks) > 0:
+		return candidateOf(at, got.Checks)
+	case err == nil && resp.StatusCode < http.StatusInternalServerError:
+		return candidate{at: at, standing: untold}
+	}
+	return candidate{at: at}
+}
+
+func candidateOf(at uint32, checks []readinessCheck) candidate {
+	rank := outside
+	var reasons []string
+	for _, check := range checks {
+		if check.OK && check.Name == "member" {
+			rank = behind
+		}
+		if !check.OK {
+			reasons = append(reasons, cmp.Or(check.Detail, "its check "+check.Name+" fails"))
+		}
+	}
+	if len(reasons) == 0 {
+		rank = upToDate
+	}
+	return candidate{at, rank, strings.Join(reasons, "; ")}
+}
