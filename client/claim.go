@@ -107,23 +107,51 @@ type ClaimClock struct {
 // After [ErrOutcomeUnknown], also if ctx has ended, the cluster may have given runs to the holder. Repeat the claim with
 // the same IdempotencyKey to get them. Otherwise their leases expire, and that counts as a crash of the host.
 //
+// A claim takes no run from a [Handle] of this client. If the lease of a handle has expired, the claim renews it.
+//
 // Until all nodes support claims, the error is [ErrUpgradePending].
-func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
+func (c *Client) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
+	claim.IdempotencyKey = cmp.Or(claim.IdempotencyKey, rand.Text())
+	for confirmed := nothingConfirmed; ; claim.Wait = 0 {
+		runs, takeover, err := c.sendClaim(ctx, claim, confirmed)
+		if takeover.Confirmation == "" {
+			return runs, err
+		}
+		confirmed = takeover.Confirmation
+		for _, own := range c.renewers.among(takeover.Expired) {
+			if _, err := c.Renew(ctx, own.RunID, own.Epoch, 0); err != nil {
+				return nil, nil // the handle's next renewal deals with the cause
+			}
+			confirmed = nothingConfirmed
+		}
+	}
+}
+
+// nothingConfirmed makes a node ask before each takeover.
+const nothingConfirmed = "none"
+
+// unconfirmed is what a node sends in place of runs, if a claim would take over leases that the host has not seen.
+type unconfirmed struct {
+	Expired      []Held
+	Confirmation string
+}
+
+func (c *leases) sendClaim(ctx context.Context, claim Claim, confirmed string) ([]ClaimedRun, unconfirmed, error) {
 	r := waitingCall("/v1/claims", claim.Wait, func(waitMs int64) any {
 		return struct {
 			Claim
 			WaitMs int64 `json:"waitMs"`
 		}{claim, waitMs}
 	})
-	r.header = http.Header{"Idempotency-Key": {cmp.Or(claim.IdempotencyKey, rand.Text())}}
-	r.query = url.Values{} // an older node ignores a parameter, but rejects a member
+	r.header = http.Header{"Idempotency-Key": {claim.IdempotencyKey}}
+	r.query = url.Values{"confirmed": {confirmed}} // an older node ignores a parameter, but rejects a member
 	setText(r.query, "instance", claim.Instance)
 	if claim.Leaves {
 		r.query.Set("leaves", "true")
 	}
 	if claim.AboveChars != 0 {
 		if err := c.RequireLevel(ctx, event.LevelLifetimes, "a summary"); err != nil {
-			return nil, err
+			return nil, unconfirmed{}, err
 		}
 		r.query.Set("summarized", "true")
 		r.query.Set("aboveChars", strconv.Itoa(claim.AboveChars))
@@ -145,12 +173,13 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 		WaitedMs   int64
 		SkippedMs  *int64
 		StayMs     int64
+		unconfirmed
 	}
 	if err == nil {
 		err = decode(a, &got)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("claim runs for %s: %w", claim.Holder, err)
+		return nil, unconfirmed{}, fmt.Errorf("claim runs for %s: %w", claim.Holder, err)
 	}
 	lease := event.Lease{Holder: claim.Holder, LeaseMs: cmp.Or(claim.LeaseMs, defaultLeaseMs), State: event.LeaseStateHeld}
 	runs := make([]ClaimedRun, len(got.Runs))
@@ -171,7 +200,7 @@ func (c *leases) Claim(ctx context.Context, claim Claim) ([]ClaimedRun, error) {
 			}
 		}
 	}
-	return runs, nil
+	return runs, got.unconfirmed, nil
 }
 
 // Hold returns the handle of a run that [Client.Claim] has returned, like [Client.Start]. It sends no request. So

@@ -75,6 +75,22 @@ func (rs *renewers) join(ctx context.Context, h *Handle, asked time.Time) {
 	r.hurry()
 }
 
+// among returns those of the leases that a handle has.
+func (rs *renewers) among(leases []Held) (own []Held) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	for _, r := range rs.all {
+		r.mu.Lock()
+		for h := range r.members {
+			if held := (Held{h.run.RunID, h.run.Epoch}); slices.Contains(leases, held) {
+				own = append(own, held)
+			}
+		}
+		r.mu.Unlock()
+	}
+	return own
+}
+
 // leave ends the renewals of h's lease. A renewal in progress is not stopped. leave may be called more than
 // once.
 func (r *renewer) leave(h *Handle) {

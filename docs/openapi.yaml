@@ -1350,6 +1350,7 @@ paths:
         - $ref: "#/components/parameters/Summarized"
         - {name: aboveChars, in: query, description: "With summarized: a run comes without messages if its transcript would have nextSummary.", schema: {type: integer, format: int64, minimum: 1}}
         - {name: keepChars, in: query, description: "With aboveChars: as for the transcript.", schema: {type: integer, format: int64, minimum: 0}}
+        - {name: confirmed, in: query, description: "Keeps a host from taking over its own runs. Begin with none. If the claim would take over expired leases, it gets no runs, and the response has expired and confirmation.", schema: {$ref: "#/components/schemas/Id"}}
         - {name: leaves, in: query, description: "With max 0: this instance takes no more runs. Its other claims end, and the wake for the next ready run is sent at once.", schema: {type: boolean, default: false}}
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
@@ -1384,6 +1385,16 @@ paths:
                   skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}
                   stayMs: {type: integer, format: int64, description: "How long a host may keep one of these runs while it only waits for children, if a replay would be expensive. It is absent if the agent has a concurrency, because the run would use one of those places."}
                   waitedMs: {type: integer, format: int64, description: The leases began at least this long after the request was sent.}
+                  expired:
+                    type: array
+                    description: "Only with confirmed: the leases that the claim would take over. Renew those that the host still has, and repeat the claim with its Idempotency-Key."
+                    items:
+                      type: object
+                      required: [runId, epoch]
+                      properties:
+                        runId: {$ref: "#/components/schemas/Id"}
+                        epoch: {$ref: "#/components/schemas/Number"}
+                  confirmation: {type: string, description: "With expired: the value of confirmed in the repetition, if the host has none of these leases."}
                   runs:
                     type: array
                     items:

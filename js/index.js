@@ -58,6 +58,8 @@ export class Runlog extends PageClient {
   #invocations = new Set();
   /** Whether this is such a client. */
   #isInvocation;
+  /** The client that the program has made. @type {Runlog} */
+  #root;
   /** This object, as the other modules see it. @type {Client} */
   #client = /** @type {any} */ (this);
 
@@ -71,6 +73,7 @@ export class Runlog extends PageClient {
     if (!(maxTakeovers >= 0)) throw new TypeError("runlog: maxTakeovers must be a number that is 0 or more");
     this.#settings = { holder, leaseMs, takeoverMs, maxTakeovers, tenant, globalHooks: flagOf("globalHooks", globalHooks ?? true) ?? false };
     this.#isInvocation = urls instanceof Runlog;
+    this.#root = urls instanceof Runlog ? urls : this;
     this._leases = new Leases(this._nodes, { holder, leaseMs, takeoverMs });
     this.#wakes = new Wakes(this._nodes, this._level);
   }
@@ -193,11 +196,19 @@ export class Runlog extends PageClient {
     const claims = new Claims(this._nodes, this._level, {
       holder: this.holder, agent: options.agent, prefix: options.prefix,
       leaseMs: this.#settings.leaseMs, takeoverMs: this._takeoverMs, maxTakeovers: Math.floor(Math.min(this.#settings.maxTakeovers, mostTakeovers)),
-    }, options.summarize?.aboveChars);
+    }, (lease) => this.#worksUnder(lease), options.summarize?.aboveChars);
     const serving = new Serving(this.#client, claims, answer, options);
     const ended = serving.run().finally(() => this.#servings.delete(serving));
     this.#servings.set(serving, ended);
     await ended;
+  }
+
+  /**
+   * worksUnder includes the other invocations, because an expired lease makes the cluster wake this process again.
+   * @param {import("./src/holding/claims.js").Lease} lease
+   */
+  #worksUnder(lease) {
+    return [this.#root, ...this.#root.#invocations].some((client) => client._leases.worksUnder(lease));
   }
 
   /**

@@ -20,6 +20,7 @@ type Waiter struct {
 	inLine  *list.Element // nil: it waits no longer
 	done    chan struct{}
 	picks   []event.Pick
+	expired []event.Pick        // those of the picks that are takeovers
 	kept    map[*offer]struct{} // the picked runs that have not changed since
 	until   time.Duration       // how long they are kept
 	// reserved counts the runs that are being created for it: see [Claims.Reserve].
@@ -28,6 +29,9 @@ type Waiter struct {
 
 // Claim returns what was asked for.
 func (w *Waiter) Claim() event.Claim { return w.claim }
+
+// Expired returns the picks that would take over an expired lease. Its host can still be at work.
+func (w *Waiter) Expired() []event.Pick { return w.expired }
 
 // Done is closed when the claim has picks or new runs, or when it was withdrawn or repeated.
 func (w *Waiter) Done() <-chan struct{} { return w.done }
@@ -70,7 +74,7 @@ func (cs *Claims) Enter(c event.Claim) *Waiter {
 	slices.SortFunc(again, func(a, b *offer) int { return a.rank.compare(b.rank) })
 	for _, o := range again {
 		if c.Covers(o.thread(), o.item.id) {
-			w.picks = append(w.picks, o.pick())
+			w.pick(o)
 		}
 	}
 	if c.Leaves {
@@ -162,8 +166,12 @@ func (cs *Claims) Settle(w *Waiter, over bool) {
 	}
 }
 
-func (o *offer) pick() event.Pick {
-	return event.Pick{Run: o.item.id, Epoch: o.item.epoch, Company: int(max(0, o.company))}
+func (w *Waiter) pick(o *offer) {
+	p := event.Pick{Run: o.item.id, Epoch: o.item.epoch, Company: int(max(0, o.company))}
+	w.picks = append(w.picks, p)
+	if o.item.state == event.LeaseStateLapsed && o.lease.key != w.claim.Key { // a repetition keeps the epoch
+		w.expired = append(w.expired, p)
+	}
 }
 
 func (cs *Claims) stopWaiting(w *Waiter) {
@@ -253,7 +261,8 @@ func (cs *Claims) draw(h hand) bool {
 	if h.kept == nil {
 		h.kept = make(map[*offer]struct{})
 	}
-	o.promised, h.kept[o], h.picks = h.Waiter, struct{}{}, append(h.picks, o.pick())
+	o.promised, h.kept[o] = h.Waiter, struct{}{}
+	h.pick(o)
 	cs.board.holders.add(h.host, o, o.suspicion())
 	cs.board.count(o, places.OnHost)
 	cs.board.turns.of(o.agent()).serve(event.Tenant(o.name))

@@ -13,6 +13,8 @@ import (
 // Picked is the leader's answer to a claim.
 type Picked struct {
 	Picks []event.Pick
+	// Expired is [lease.Waiter.Expired]. A leader of an earlier version leaves it empty.
+	Expired []event.Pick
 	// Index is a log entry at which all of these runs were ready.
 	Index uint64
 	// Acquired is set, in place of Picks, if the leader has acquired new runs for the claim. Index is then their entry.

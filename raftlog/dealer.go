@@ -35,7 +35,9 @@ func (d *dealer) pick(ctx context.Context, ten *tenure, args *PickArgs) (picked 
 		return picked, err
 	}
 	err = d.await(ctx, w, changed, args.Wait)
-	serves := l.withClaims(ten, func(cs *lease.Claims) { picked = Picked{Picks: cs.Leave(w), Index: d.state.Applied()} })
+	serves := l.withClaims(ten, func(cs *lease.Claims) {
+		picked = Picked{Picks: cs.Leave(w), Expired: w.Expired(), Index: d.state.Applied()}
+	})
 	if own := d.dealOf(w); own != nil {
 		switch {
 		case !d.settles(ctx, own) || own.err != nil:

@@ -311,10 +311,18 @@ func TestLostAnswersOfAClaimCostNoTakeover(t *testing.T) {
 	})
 }
 
+// An older node asks for no confirmation.
 func TestServeGetsARunAgainThatItStillWorksOn(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.create("r", client.NewRun{})
-		s.handle("/lease", func(*http.Request, sender) (*http.Response, error) { return nil, io.ErrUnexpectedEOF })
+		s.handle("", func(r *http.Request, send sender) (*http.Response, error) {
+			if strings.HasSuffix(r.URL.Path, "/lease") {
+				return nil, io.ErrUnexpectedEOF
+			}
+			r = r.Clone(r.Context())
+			r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "confirmed=none&", "", 1)
+			return send(r)
+		})
 		seen := make(chan string, 3)
 		v := s.serve(steps.Host{LeaseMs: 1000}, func(ctx context.Context, run event.Run) error {
 			seen <- fmt.Sprint("began ", run.Epoch)

@@ -66,7 +66,8 @@ func (api *API) answer(c *gin.Context, got taken, r *claiming) error {
 		WaitedMs int64      `json:"waitedMs,omitempty"`
 		Skipped  *int64     `json:"skippedMs,omitempty"`
 		StayMs   int64      `json:"stayMs,omitempty"`
-	}{Now: got.Now, WaitedMs: got.waited.Milliseconds()}
+		unconfirmed
+	}{unconfirmed: got.unconfirmed, Now: got.Now, WaitedMs: got.waited.Milliseconds()}
 	if got.Now != 0 {
 		answer.Clock, answer.Leaps = clock.TimeOfDay(), &clock.LeapsMs
 	}

@@ -34,13 +34,15 @@ type claiming struct {
 
 	messageBytes int // the host reads a longer history itself, because it can have most of it
 	summary      summary.Query
+	confirmed    string // empty: the host confirms no takeovers
 }
 
 // taken is what a request has got.
 type taken struct {
 	event.ClaimResult
-	index  uint64        // a log entry at which the runs were ready
-	waited time.Duration // at least, before the leases began
+	index       uint64        // a log entry at which the runs were ready
+	waited      time.Duration // at least, before the leases began
+	unconfirmed unconfirmed
 }
 
 // claim is POST /v1/claims.
@@ -92,6 +94,7 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 		q.Fail("leaves", "needs an instance, and max 0")
 	}
 	messageBytes, short := q.Count("messageBytes", math.MaxInt, 0, beginningsBytes), summary.QueryOf(q)
+	confirmed := q.ID("confirmed")
 	if q.Err != nil {
 		return nil, q.Err
 	}
@@ -107,7 +110,7 @@ func (api *API) parse(c *gin.Context) (*claiming, error) {
 		Holder: cmd.Holder, Agent: cmd.Agent, Instance: instance, Reach: reach, Max: int(most), LeaseMs: cmd.LeaseMs, Key: cmd.Key, TakeoverMs: cmd.TakeoverMs,
 		Leaves: leaves,
 	}
-	return &claiming{claim, cmd, wait, messageBytes, short}, nil
+	return &claiming{claim, cmd, wait, messageBytes, short, confirmed}, nil
 }
 
 // checkLevel refuses a claim while some member of the cluster does not know claims.
@@ -132,7 +135,10 @@ func (api *API) take(c *gin.Context, r *claiming) (got taken, err error) {
 		if picked.Acquired != nil {
 			api.State.Wrote(&r.command, picked.Index)
 			replica.SetToken(c, picked.Index)
-			return taken{*picked.Acquired, picked.Index, before + picked.Waited}, nil
+			return taken{ClaimResult: *picked.Acquired, index: picked.Index, waited: before + picked.Waited}, nil
+		}
+		if u, needed := r.needsConfirmation(picked.Expired); needed {
+			return taken{unconfirmed: u}, nil
 		}
 		got = taken{index: picked.Index, waited: time.Since(began)}
 		if err == nil && len(picked.Picks) > 0 {

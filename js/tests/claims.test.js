@@ -197,10 +197,16 @@ describe("serve", () => {
     });
   }
 
-  it("stops its old work on a run that it gets again", async () => {
+  it("stops its old work on a run that an older node gives it again", async () => {
     const { runId } = await log.ask(question("?"), { agent: "paused" });
     let silent = true;
-    const host = spied("/v1/leases", (_, send) => (silent ? Promise.reject(new TypeError("no network")) : send()), { leaseMs: 1000 });
+    const host = runlog(cluster.urls, {
+      leaseMs: 1000,
+      async fetch(url, init) {
+        if (silent && String(url).endsWith("/v1/leases")) throw new TypeError("no network");
+        return fetch(String(url).replace("&confirmed=none", ""), init);
+      },
+    });
     /** @type {AbortSignal[]} */
     const signals = [];
     const serving = host.serve((run) => {

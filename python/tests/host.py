@@ -11,7 +11,7 @@ import runlog
 
 async def host(module: str, name: str, run_id: str, *urls: str) -> None:
     agent = getattr(importlib.import_module(module), name)
-    lease = 6 if run_id == "-" else 1  # a host that serves would claim its own run if a busy machine delays a renewal
+    lease = 6 if run_id == "-" else 1  # another host that serves would take the run if a busy machine delays a renewal
     async with runlog.Client(urls, access=os.environ.get("ACCESS"), lease=lease, takeover=600) as log:
         if run_id == "-":
             await log.serve(agent, prefix=os.environ["PREFIX"])

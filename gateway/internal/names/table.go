@@ -99,7 +99,7 @@ var routes = map[string]Route{
 
 	// Claims, leases and locks
 	"POST /v1/claims": {
-		Query:  words("instance leaves messageBytes", summarized),
+		Query:  words("confirmed instance leaves messageBytes", summarized),
 		Fields: words("holder agent prefix max leaseMs waitMs takeoverMs maxTakeovers"),
 	},
 	"POST /v1/cancels":               {Fields: words("holder known waitMs")},

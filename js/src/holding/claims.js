@@ -1,5 +1,6 @@
 import { explained } from "../cluster/access.js";
 import { claimsLevel, lifetimesLevel } from "../cluster/level.js";
+import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
 import { pause } from "../platform/pause.js";
 import { Clock } from "./clock.js";
@@ -19,6 +20,7 @@ import { Clock } from "./clock.js";
  * @property {Json[]} [messages] the same, and if they are long
  * @property {Json} [metadata] the same. An older node never sends it
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted
+ * @typedef {{ runId: string, epoch: number }} Lease
  */
 
 /** The most runs that one claim can ask for. */
@@ -29,12 +31,15 @@ const fewRuns = 4;
 const leaveMs = 1000;
 /** A longer conversation does not come with its claim. The host reads what its copy of the thread lacks. */
 const messageBytes = 128 << 10;
+/** Makes a node ask before each takeover. */
+const nothingConfirmed = "none";
 
 /** Claims asks the cluster for the runs of one `serve`. */
 export class Claims {
   #nodes;
   #level;
   #wanted;
+  #isOwn;
   #aboveChars;
   /** By this name the cluster knows which runs this host has given back. */
   #instance = crypto.randomUUID();
@@ -50,9 +55,11 @@ export class Claims {
    * @param {Nodes} nodes
    * @param {Level} level
    * @param {Wanted} wanted
+   * @param {(lease: Lease) => boolean} isOwn whether this host still works under a lease
    * @param {number} [aboveChars] of the option `summarize`
    */
-  constructor(nodes, level, wanted, aboveChars) {
+  constructor(nodes, level, wanted, isOwn, aboveChars) {
+    this.#isOwn = isOwn;
     this.#aboveChars = aboveChars;
     this.#nodes = nodes;
     this.#level = level;
@@ -138,17 +145,43 @@ export class Claims {
   }
 
   /**
+   * send makes a claim. Before a takeover, the node names the expired leases. This host renews its own, and confirms the others.
    * @param {string} key
    * @param {number} max
    * @param {number} waitMs
    * @param {Init} init
+   * @param {string} [confirmed]
    * @returns {Promise<Claimed[]>}
    */
-  async #send(key, max, waitMs, init) {
+  async #send(key, max, waitMs, init, confirmed = nothingConfirmed) {
     const sentAt = performance.now(), short = this.#aboveChars ? `&summarized=true&aboveChars=${this.#aboveChars}` : "";
-    const { runs, waitedMs = 0, stayMs, ...reading } = await this.#nodes.json(`/v1/claims?instance=${this.#instance}&messageBytes=${messageBytes}${short}`, { ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs } });
+    const path = `/v1/claims?instance=${this.#instance}&confirmed=${confirmed}&messageBytes=${messageBytes}${short}`;
+    const { runs, expired, confirmation, waitedMs = 0, stayMs, ...reading } = await this.#nodes.json(path, {
+      ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs },
+    });
+    if (confirmation) {
+      const own = expired.filter(this.#isOwn);
+      if (!(await this.#renew(own, init.signal))) return [];
+      return this.#send(key, max, 0, init, own.length > 0 ? nothingConfirmed : confirmation);
+    }
     const clock = new Clock(reading, performance.now() - sentAt - waitedMs);
     const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a repetition gets the leases of an earlier request
     return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt, stayMs, instance: this.#instance }));
+  }
+
+  /**
+   * renew reports whether it has renewed all of these leases.
+   * @param {Lease[]} leases
+   * @param {AbortSignal | undefined} signal
+   */
+  async #renew(leases, signal) {
+    try {
+      for (const { runId, epoch } of leases) {
+        await this.#nodes.json(`${runPath(runId)}/lease`, { method: "PUT", headers: { "Run-Epoch": String(epoch) }, json: {}, signal, patienceMs: 2000 });
+      }
+      return true;
+    } catch {
+      return false; // the next regular renewal deals with the cause
+    }
   }
 }

@@ -3,7 +3,7 @@ import { RunlogError, hasCode } from "../error.js";
 import { pause, settlesWithin } from "../platform/pause.js";
 import { Clock } from "./clock.js";
 import { Hold } from "./hold.js";
-import { Upkeep, isBoundToRequests } from "./upkeep.js";
+import { Upkeep, isBoundToRequests, needsLease } from "./upkeep.js";
 /** @import { Nodes, RecordOptions } from "../types.js" */
 
 /**
@@ -83,7 +83,15 @@ export class Leases {
   }
 
   /**
-   * adopt keeps a run that a claim has given. If this process was paused, it may still work on the run with an older epoch.
+   * worksUnder reports whether this client still needs a lease, which may have expired.
+   * @param {import("./claims.js").Lease} lease
+   */
+  worksUnder({ runId, epoch }) {
+    return this.all.some((hold) => hold.runId === runId && hold.epoch === epoch && needsLease(hold) && !this.isOrphan(hold));
+  }
+
+  /**
+   * adopt keeps a run that a claim has given. If another host had it meanwhile, this process may still work with an older epoch.
    * @param {import("./claims.js").Claimed} run
    * @param {import("./seats.js").Seat} seat
    * @param {Upkeep} upkeep

@@ -8,6 +8,9 @@ import { Skips } from "./skips.js";
 /** Whether timers and requests end with the incoming request that has made them. Runs of different requests then can share none. */
 export const isBoundToRequests = () => globalThis.navigator?.userAgent === "Cloudflare-Workers";
 
+/** Whether work on a run goes on. @param {Hold} hold */
+export const needsLease = (hold) => !hold.signal.aborted || hold.awaitsFunctions;
+
 /** Upkeep has the timers and requests that runs share: for their renewals, their appends, their cancels and the clock of a test. */
 export class Upkeep {
   #nodes;
@@ -73,7 +76,7 @@ export class Upkeep {
    * @param {number} ms
    */
   async #renew(ms) {
-    const holds = this.#keeper.holds().filter((hold) => !hold.signal.aborted || hold.awaitsFunctions);
+    const holds = this.#keeper.holds().filter(needsLease);
     if (holds.length === 0) return;
     const sentAt = performance.now();
     try {

@@ -873,7 +873,8 @@ class Client:
         def serve(session: Session) -> Awaitable[int]:
             leases = session.leases
             terms = leases.terms() | wanted | {"takeoverMs": milliseconds(leases.takeover)}
-            claims = Claims(session.nodes, session.levels, terms, summarize.above_chars if summarize else None)
+            above_chars = summarize.above_chars if summarize else None
+            claims = Claims(session.nodes, session.levels, terms, self._session.works_on, above_chars)
             host = dataclasses.replace(self._host(shows_result, session), summarizes=summarize is not None)
             answer = functools.partial(self._answer, host, fn, on_end)
             return Serving(claims, leases, answer, concurrency, math.inf if idle is None else idle).run()

@@ -98,6 +98,10 @@ class Session:
             self.nodes.follow(invocation.nodes)
             await invocation.close()
 
+    def works_on(self, run_id: str, epoch: int) -> bool:
+        """Includes the invocations, because an expired lease makes the cluster wake this process again."""
+        return any(session.leases.works_on(run_id, epoch) for session in [self, *self._invocations])
+
     async def close(self) -> None:
         """Releases all runs, and closes the connections."""
         try:

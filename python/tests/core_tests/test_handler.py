@@ -237,3 +237,36 @@ async def test_a_handler_names_the_missing_library(log: runlog.Client, monkeypat
     monkeypatch.setitem(sys.modules, "cryptography.hazmat.primitives.asymmetric.ed25519", None)
     with pytest.raises(ImportError, match=r"cryptography. Install it for the platform"):
         log.handler(nothing, work=1)
+
+
+@pytest.mark.parametrize("first", ["serve", "handler"])
+async def test_a_claim_renews_the_expired_lease_of_its_own_client(
+    stage: Stage, first: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """An invocation has another holder than the `serve` of its client."""
+    monkeypatch.setattr("runlog._holding._leases.Leases._renew", lambda *_: None)  # the regular renewals are lost
+    name, run_ids, paying, paid = f"expired-{first}", [], asyncio.Event(), asyncio.Event()
+    wake = await wake_for(stage, name)
+
+    async def pay(_: runlog.Step) -> None:
+        paying.set()
+        await paid.wait()
+
+    async def agent(run: runlog.Run) -> None:
+        run_ids.append(run.run_id)
+        await run.step("pay", pay, repeat=False)
+
+    async def has_expired() -> bool:
+        return (await stage.log.run(run_ids[0]))["lease"]["state"] == "lapsed"
+
+    async with runlog.Client(stage.cluster.urls, lease=1, takeover=600) as host:
+        full = {"agent": name, "concurrency": 1, "idle": 0}
+        work = host.serve(agent, **full) if first == "serve" else host.handler(agent, work=600, **full)(*wake)
+        working = asyncio.ensure_future(work)
+        await paying.wait()
+        await until(has_expired)
+        await host.serve(agent, agent=name, idle=0)
+        paid.set()
+        await working
+    assert await stage.status(run_ids[0]) == "completed"
+    assert len(run_ids) == 1

@@ -3,11 +3,13 @@
 import asyncio
 import contextlib
 import math
+import time
 import uuid
+from collections.abc import Callable
 
 from .._cluster._copies import MIN_BYTES
 from .._cluster._levels import LIFETIMES, Levels
-from .._cluster._nodes import OLD_CLUSTER, POLL_TIME, Nodes, milliseconds
+from .._cluster._nodes import OLD_CLUSTER, POLL_TIME, Nodes, milliseconds, run_path
 from .._errors import RunlogError
 from .._events import Json
 from ._slots import Slots
@@ -19,13 +21,20 @@ _MAX_RUNS = 1000  # that one claim can ask for
 # A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a whole
 # burst.
 _FEW_RUNS = 4
+_NOTHING_CONFIRMED = "none"  # makes a node ask before each takeover
 
 
 class Claims:
     """The claims of one `serve`, one after the other."""
 
-    def __init__(self, nodes: Nodes, levels: Levels, terms: Json, above_chars: int | None) -> None:
-        """`terms` are the members that all claims have. `above_chars` is that of Summarize."""
+    def __init__(
+        self, nodes: Nodes, levels: Levels, terms: Json, is_own: Callable[[str, int], bool], above_chars: int | None
+    ) -> None:
+        """`terms` are the members that all claims have. `above_chars` is that of Summarize.
+
+        `is_own` says whether this host still works on a run at an epoch.
+        """
+        self._is_own = is_own
         self._nodes, self._levels, self._terms = nodes, levels, terms
         self._short = f"&summarized=true&aboveChars={above_chars}" if above_chars else ""
         self._unanswered: uuid.UUID | None = None  # the key of a claim that may have got runs
@@ -73,11 +82,32 @@ class Claims:
             await self._send(key, 0, 0.0, 2.0)
 
     async def _send(self, key: uuid.UUID, count: int, wait: float, patience: float) -> list[Json]:
+        """Before a takeover, the node names the expired leases. This host renews its own, and confirms the others."""
+        began = sent = time.monotonic()
+        answer = await self._post(key, count, wait, patience, _NOTHING_CONFIRMED)
+        while confirmation := answer.get("confirmation"):
+            own = [lease for lease in answer["expired"] if self._is_own(lease["runId"], lease["epoch"])]
+            if not await self._renew(own):
+                return []
+            sent = time.monotonic()
+            answer = await self._post(key, count, 0.0, patience, _NOTHING_CONFIRMED if own else confirmation)
+        times = {name: answer.get(name) for name in ("now", "clock", "leaps", "skippedMs", "stayMs")}
+        waited = int((sent - began) * 1000) + (answer.get("waitedMs") or 0)
+        return [run | times | {"waitedMs": waited, "instance": self._instance} for run in answer["runs"]]
+
+    async def _post(self, key: uuid.UUID, count: int, wait: float, patience: float, confirmed: str) -> Json:
         body, headers = {**self._terms, "max": count, "waitMs": milliseconds(wait)}, {"Idempotency-Key": key}
-        path = f"/v1/claims?instance={self._instance}&messageBytes={MIN_BYTES}{self._short}"
-        answer = await self._nodes.send(
+        path = f"/v1/claims?instance={self._instance}&confirmed={confirmed}&messageBytes={MIN_BYTES}{self._short}"
+        return await self._nodes.send(
             "POST", path, body, headers=headers, patience=patience, wait=wait, final=OLD_CLUSTER
         )
-        times = {name: answer.get(name) for name in ("now", "clock", "leaps", "skippedMs", "stayMs")}
-        waited = answer.get("waitedMs") or 0
-        return [run | times | {"waitedMs": waited, "instance": self._instance} for run in answer["runs"]]
+
+    async def _renew(self, leases: list[Json]) -> bool:
+        """Returns whether it has renewed all of these leases."""
+        try:
+            for lease in leases:
+                path, headers = run_path(lease["runId"], "/lease"), {"Run-Epoch": lease["epoch"]}
+                await self._nodes.send("PUT", path, {}, headers=headers, patience=2.0)
+        except RunlogError:  # the next regular renewal deals with the cause
+            return False
+        return True

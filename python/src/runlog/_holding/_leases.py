@@ -204,8 +204,13 @@ class Leases:
                     raise
             await asyncio.sleep(0.1)
 
+    def works_on(self, run_id: str, epoch: int) -> bool:
+        """Returns whether a lease is still renewed here, even if it has expired. Any thread may ask."""
+        hold = self._holds.get(run_id)
+        return hold is not None and hold.epoch == epoch and not self._closed.is_set()
+
     def keep(self, run: Json, asked: float, *, claimed: bool = False) -> Hold:
-        """Begins to renew a new lease. A claim can return a run whose older lease has expired in this process."""
+        """Begins to renew a new lease. If another host had the run meanwhile, an older hold can still exist."""
         if run.get("ended"):
             raise RunlogError("run_ended", f"run {run['runId']} has ended")
         hold = Hold(run | {"holder": self._holder}, self.lease, asked, claimed=claimed)

@@ -1,0 +1,44 @@
+package claims
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/event"
+)
+
+// A host that was cut off or paused still works on runs whose leases have expired. If its claim overtook its renewal, it would
+// fence itself and lose the results of its steps. Only the host knows what it still has: its name can be that of a dead process,
+// and one process can have several names. So a claim can demand to see the expired leases before it takes them over.
+//
+// The leader keeps the picks for a moment, and a repetition of the claim gets them again, apart from those that were renewed.
+
+// expiredLease is a lease that a claim is about to take over.
+type expiredLease struct {
+	RunID event.RunID `json:"runId"`
+	Epoch event.Epoch `json:"epoch"`
+}
+
+// unconfirmed is the part of a response that asks the host to confirm a takeover.
+type unconfirmed struct {
+	Expired      []expiredLease `json:"expired,omitempty"`
+	Confirmation string         `json:"confirmation,omitempty"` // stands for exactly these leases
+}
+
+// needsConfirmation reports whether the host must see these picks before it gets them, and returns what to send to it.
+func (r *claiming) needsConfirmation(expired []event.Pick) (u unconfirmed, needed bool) {
+	if r.confirmed == "" || len(expired) == 0 {
+		return u, false
+	}
+	byRun := func(a, b event.Pick) int { return strings.Compare(string(a.Run), string(b.Run)) }
+	hash := sha256.New()
+	for _, p := range slices.SortedFunc(slices.Values(expired), byRun) {
+		u.Expired = append(u.Expired, expiredLease{p.Run, p.Epoch})
+		fmt.Fprintf(hash, "%q%d", p.Run, p.Epoch)
+	}
+	u.Confirmation = hex.EncodeToString(hash.Sum(nil)[:16])
+	return u, u.Confirmation != r.confirmed
+}
