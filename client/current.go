@@ -12,8 +12,12 @@ import (
 	"time"
 )
 
-// headStart is how long PreferCurrentNode asks only the first server, and how long it waits for a better answer than one that it has.
-const headStart = 250 * time.Millisecond
+const (
+	// headStart is how long PreferCurrentNode asks only the first server.
+	headStart = 250 * time.Millisecond
+	// betterWithin is how long it waits for a better answer than one that it has. A distant node needs several round trips.
+	betterWithin = 750 * time.Millisecond
+)
 
 // standing says how current the state of a node is. A higher value is better.
 type standing int
@@ -76,7 +80,7 @@ func (c *operator) bestCandidate(ctx context.Context) candidate {
 				return got
 			}
 			if got.standing > best.standing {
-				best, enough = got, time.After(headStart)
+				best, enough = got, time.After(betterWithin)
 			}
 		}
 	}

@@ -89,7 +89,7 @@ func TestFirstNodeIsSick(t *testing.T) {
 			requireOutput(t, servers, "runs", "job-open")
 			requireOutput(t, servers, "threads", "ana:1")
 			requireOutput(t, servers, "retain job-open 1h", "is kept")
-			requireOutput(t, servers, "backup", "job-open")
+			requireOutput(t, servers, "backup", `"runs":2`)
 			requireOutput(t, servers, "cancel --agent billing", "job-open: cancel requested")
 			requireOutput(t, servers, "cluster transfer", "leader n")
 		})
