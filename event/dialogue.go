@@ -19,6 +19,8 @@ type Dialogue struct {
 	Asked []string
 	// Answers lists RUN_STARTED's input.resume.
 	Answers []Answer
+	// Review is set by the node that proposes the answers, from [LevelConversations] on.
+	Review Review
 }
 
 // Answer is one entry of a resume.

@@ -19,6 +19,7 @@ const (
 	bitNamed
 	bitFlaw
 	bitDialogue
+	bitReview
 )
 
 func appendEventBytes(dst []byte, e *Event) []byte {
@@ -31,7 +32,7 @@ func appendEventBytes(dst []byte, e *Event) []byte {
 		{bitID, h.ID != ""}, {bitMessageID, h.MessageID != ""}, {bitLane, h.Lane != ""},
 		{bitRunID, h.RunID != ""}, {bitThreadID, h.ThreadID != ""}, {bitParentRunID, h.ParentRunID != ""},
 		{bitOutcome, h.Outcome != 0}, {bitNamed, h.Named}, {bitFlaw, h.Flaw != ""},
-		{bitDialogue, h.Dialogue != nil},
+		{bitDialogue, h.Dialogue != nil}, {bitReview, h.Dialogue != nil && h.Dialogue.Review != 0},
 	} {
 		if f.set {
 			mask |= f.bit
@@ -58,6 +59,9 @@ func appendEventBytes(dst []byte, e *Event) []byte {
 	}
 	if mask&bitDialogue != 0 {
 		dst = appendDialogue(dst, h.Dialogue)
+		if mask&bitReview != 0 {
+			dst = binary.AppendUvarint(dst, uint64(h.Dialogue.Review))
+		}
 	}
 	return encoding.AppendBytes(dst, e.Raw)
 }
@@ -93,6 +97,9 @@ func (w *wire) event(e *Event) {
 	}
 	if mask&bitDialogue != 0 {
 		h.Dialogue = w.dialogue()
+		if mask&bitReview != 0 {
+			h.Dialogue.Review = Review(w.Uvarint())
+		}
 	}
 	e.Raw = w.Bytes()
 }

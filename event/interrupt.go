@@ -13,6 +13,8 @@ const (
 	InterruptCancelled InterruptStatus = "cancelled"
 	// InterruptExpired is how readers see a pending interrupt after its expiresAt. It can still be cancelled.
 	InterruptExpired InterruptStatus = "expired"
+	// InterruptReplaced is only in an [InterruptNotPending]: a later run has used the id of the interrupt or of its call.
+	InterruptReplaced InterruptStatus = "replaced"
 )
 
 // Interrupt is a question that a run asked when it ended, as readers see it. Its JSON is part of the API.

@@ -8,7 +8,7 @@ const CodeInterruptNotPending = "interrupt_not_pending"
 // ErrInterruptNotPending is an [InterruptNotPending] for errors.Is.
 var ErrInterruptNotPending error = &InterruptNotPending{}
 
-// InterruptNotPending: a resume answers an interrupt that was already answered or that its thread does not know.
+// InterruptNotPending: a resume answers an interrupt that was already answered or replaced, or that its thread does not know.
 // Nothing of the batch was written.
 type InterruptNotPending struct {
 	InterruptID string `json:"interruptId"`
@@ -16,8 +16,10 @@ type InterruptNotPending struct {
 	//
 	// In JSON its name is not status, because a problem has a status of its own (RFC 9457).
 	Status InterruptStatus `json:"interruptStatus,omitempty"`
-	// ByRunID is the run that answered it.
+	// ByRunID is the run that answered or replaced it.
 	ByRunID RunID `json:"byRunId,omitempty"`
+	// ToolCallID is set if only the call of the interrupt was replaced.
+	ToolCallID string `json:"toolCallId,omitempty"`
 }
 
 // Code is interrupt_not_pending.
@@ -30,6 +32,13 @@ func (e *InterruptNotPending) Error() string {
 	}
 	if e.Status == InterruptExpired {
 		return "the interrupt has expired, and can only be cancelled"
+	}
+	if e.ToolCallID != "" {
+		return fmt.Sprintf("run %s has used the id of the interrupt's tool call again, so the approval could count for another call. "+
+			"Deny or cancel the interrupt, and give each call its own id", e.ByRunID)
+	}
+	if e.Status == InterruptReplaced {
+		return fmt.Sprintf("the interrupt with this id now comes from run %s, and not from the run in %s. Read it again", e.ByRunID, AskedByKey)
 	}
 	if e.ByRunID == "" {
 		return "the interrupt is " + string(e.Status)

@@ -42,8 +42,10 @@ const (
 	// wakes and ETags differ from those that its restore has lost. A call goes on or ends when its child's question is replaced.
 	// A question can expect an approval. A run can exceed the concurrency of its agent to free its limit.
 	LevelLifetimes Level = 13
+	// LevelConversations adds the [Review] of answers. From this level on, an open run cannot replace a call that is approved.
+	LevelConversations Level = 14
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelLifetimes
+	LevelCurrent = LevelConversations
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.

@@ -56,8 +56,30 @@ func situations(t tb) []situation {
 	for i := range 20 {
 		openMessages = append(openMessages, fmt.Sprintf(`{"type":"TEXT_MESSAGE_START","messageId":"%d%s"}`, i, strings.Repeat("m", event.MaxClosingAtOnce/20)))
 	}
+	const startsCall = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay"}`
+	const asksAboutCall = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","toolCallId":"c"}]}}`
+	laterTurn := commands{batch(t, "asker", inThread("asker"), startsCall, asksAboutCall), event.CreateRun{Run: "later", Thread: "t", Started: begins}}
+	approval := event.CreateRun{Run: "answer", Thread: "t", Started: approves("q")}
+	reviewed := event.CreateRun{Run: "answer", Thread: "t", Started: approves("q")}
+	reviewed.Started.Header.Dialogue.Review = 1
 
 	return []situation{{
+		name:     "an open turn has started the call of an approval again",
+		commands: slices.Concat(laterTurn, commands{batch(t, "later", startsCall), approval}),
+		want:     event.CodeInterruptNotPending, since: event.LevelConversations, before: "waits for host",
+	}, {
+		name:     "an open turn starts an approved call again",
+		commands: slices.Concat(laterTurn, commands{approval, batch(t, "later", startsCall)}),
+		want:     event.CodeInvalidEvent, since: event.LevelConversations, before: "done",
+	}, {
+		name:     "a turn begins after a review",
+		commands: slices.Concat(laterTurn, commands{reviewed}),
+		want:     "waits for host",
+	}, {
+		name:     "a turn ends after a review",
+		commands: slices.Concat(laterTurn, commands{batch(t, "later", finished), reviewed}),
+		want:     event.CodeStaleVerdict,
+	}, {
 		name: "the question of a child still expects an approval when it opens again",
 		commands: slices.Concat(running, commands{
 			event.CreateRun{Run: child, Thread: thread, Started: begins, Caller: "main", CallerEpoch: 1}, batch(t, child, asksForApproval),

@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replay"
+	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/gateway/schedules"
 	"github.com/runlog/runlog/gateway/search"
@@ -45,6 +46,7 @@ type Reader interface {
 	replay.Reader
 	waits.Reader
 	agents.Reader
+	replica.AnswerReader
 }
 
 // Threads is a node's own state of threads and changes. fsm.Machine implements it. It can be behind the

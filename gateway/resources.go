@@ -49,6 +49,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	}
 	log, clock := replica.Log{Proposer: cfg.Log, State: state}, leases.Clock{Leases: cfg.Leases, Skips: cfg.Skips}
 	folds := flow.NewFolds(cfg.ReadWait)
+	log.Reviewer = &replica.Reviewer{Reader: cfg.Reader, State: state, Folds: folds}
 	tails := &tail.API{Reader: cfg.Reader, State: state, Folds: folds, Live: live, Logger: cfg.Logger}
 	all := []resource{
 		web.API{Commands: cfg.Commands, Metrics: cfg.Registry},

@@ -69,7 +69,7 @@ async function upgrade(t, holdLevel) {
   const serve = (/** @type {"old " | ""} */ age) => languages.map((agent) =>
     operator.assign(`${age}${agent}`, "lives", { serve: { agent, prefix: "", concurrency: 1000, leaseMs: 600_000, maxTakeovers: 5 } }));
   const newChats = () => languages.map((agent) => new Chat(log, new Thread(stage), agent));
-  await until("the level of the release", async () => (await status()).level === 12);
+  await until("the level of the release", async () => (await status()).level === 13);
   const oldHosts = serve("old ");
   const chats = Array.from({ length: chatsOfAHost }, newChats).flat();
 
@@ -92,7 +92,7 @@ async function upgrade(t, holdLevel) {
       await roll(old); // it would not start if the level had risen
     }
     await roll(present);
-    await until("a higher level", async () => (await status()).level > 12);
+    await until("a higher level", async () => (await status()).level > 13);
     await nextTurns();
   }
 

@@ -19,6 +19,7 @@ type Interrupt struct {
 	AskedAt event.Offset
 	Index   uint64 // in the list that asked it
 	Terms   event.Terms
+	Call    string // the id of the tool call that it names, from event.LevelConversations on
 
 	Status   event.InterruptStatus
 	Answerer event.RunID // while it is not pending
@@ -26,6 +27,8 @@ type Interrupt struct {
 	AnswerAt event.Offset
 	// Stays says that the run with the answer did not succeed, and that its cleanup keeps the question from opening again.
 	Stays bool
+	// Permitted says that the newest answer lets the host act, and Pinned that it names the run that asked.
+	Permitted, Pinned bool
 }
 
 const (
@@ -33,6 +36,7 @@ const (
 	interruptVersionTerms    = 2 // of an interrupt with terms: only clusters of event.LevelRetries have it
 	interruptVersionStays    = 3 // of an interrupt whose answer stays: only clusters of event.LevelEndings have it
 	interruptVersionApproval = 4 // of an interrupt that expects an approval: only clusters of event.LevelLifetimes have it
+	interruptVersionCall     = 5 // of an interrupt with a call or a decision: only clusters of event.LevelConversations have it
 )
 
 var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.InterruptResolved, event.InterruptCancelled}
@@ -42,6 +46,8 @@ func (i *Interrupt) Encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(i.ID)+len(i.Asked)+len(i.Answerer))}}
 	version := byte(interruptVersion)
 	switch {
+	case i.Call != "" || i.Permitted || i.Pinned:
+		version = interruptVersionCall
 	case i.Terms.ExpectsApproval:
 		version = interruptVersionApproval
 	case i.Stays:
@@ -53,8 +59,14 @@ func (i *Interrupt) Encode() []byte {
 		e.Varint(int64(i.Terms.ExpiresAt))
 		e.Flag(i.Terms.NeedsWrite)
 	}
-	if version == interruptVersionApproval {
+	if version >= interruptVersionApproval {
 		e.Flag(i.Stays)
+	}
+	if version == interruptVersionCall {
+		e.Flag(i.Terms.ExpectsApproval)
+		e.Text(i.Call)
+		e.Flag(i.Permitted)
+		e.Flag(i.Pinned)
 	}
 	e.Text(i.ID)
 	e.Text(string(i.Asked))
@@ -78,8 +90,12 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 	case interruptVersionApproval:
 		i.Terms = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag(), ExpectsApproval: true}
 		i.Stays = d.Flag()
+	case interruptVersionCall:
+		i.Terms = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag()}
+		i.Stays, i.Terms.ExpectsApproval = d.Flag(), d.Flag()
+		i.Call, i.Permitted, i.Pinned = d.Text(), d.Flag(), d.Flag()
 	default:
-		return nil, unknownVersion("an interrupt", v, interruptVersionApproval)
+		return nil, unknownVersion("an interrupt", v, interruptVersionCall)
 	}
 	i.ID, i.Asked = d.Text(), event.RunID(d.Text())
 	copy(i.AskedBy[:], d.Take(16))
@@ -90,6 +106,9 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 	i.AnswerAt = event.Offset(d.Uvarint())
 	return i, d.done("interrupt")
 }
+
+// Review returns what a review of the thread notes while it has so many open runs.
+func (t *ThreadHead) Review(open int) event.Review { return event.Review(t.Next) - event.Review(open) }
 
 // InterruptKey names an interrupt: its id counts within its thread.
 type InterruptKey struct{ Thread, ID Fingerprint }

@@ -248,6 +248,9 @@ func (s *stream) take(texts []text, number int) {
 			ctx := s.c.Request.Context()
 			err = access.Of(ctx).Append(ctx, &l.Batch)
 		}
+		if err == nil {
+			_, err = s.api.Log.Reviewer.Review(s.ctx, &l.Append)
+		}
 		if err != nil {
 			s.reject(l, err)
 			continue
@@ -314,6 +317,9 @@ func (s *stream) answer(g *group, answers []raftlog.Answer) {
 			s.api.Log.State.Wrote(&l.Append, a.Result.Index)
 			if a.Result.Refusal != nil {
 				a.Err = a.Result.Refusal
+			}
+			if errors.Is(a.Err, event.ErrStaleVerdict) {
+				a.Err = response.ErrUnavailable // the review is outdated, and the client sends the line again
 			}
 		}
 		if a.Err == nil {

@@ -258,3 +258,6 @@ func (t *ThreadMoment) AllInterrupts() (map[stored.Fingerprint]*stored.Interrupt
 	}
 	return all, stored.ProveInterrupts(&t.head, all)
 }
+
+// Review returns what a review notes at this moment.
+func (t *ThreadMoment) Review() event.Review { return t.head.Review(len(t.open)) }

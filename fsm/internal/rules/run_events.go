@@ -43,6 +43,9 @@ func checkEvents(tx *transaction, r *stored.Run, events []event.Event, sender *e
 	if refusal == nil && err == nil {
 		refusal, err = checkAnswers(tx, r, events, sender)
 	}
+	if refusal == nil && err == nil {
+		refusal, err = checkApprovals(tx, r, events)
+	}
 	return walk, refusal, err
 }
 

@@ -180,12 +180,18 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 			return err
 		}
 		at := first + event.Offset(n)
+		var decisions map[string]event.Decision
+		var calls map[string]string
+		if tx.level >= event.LevelConversations {
+			decisions, calls = event.DecisionsOf(events[n].Raw), event.AskedCalls(events[n].Raw)
+		}
 		for _, answer := range d.Answers {
 			i := *all[stored.FingerprintOf(answer.InterruptID)]
 			if r.Answers++; i.Answered != (stored.StreamID{}) { // a retry repeats an answer that has stayed
 				continue
 			}
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
+			i.Permitted, i.Pinned = decisions[i.ID].Permits, decisions[i.ID].AskedBy != ""
 			if answer.Cancelled {
 				i.Status = event.InterruptCancelled
 			}
@@ -202,7 +208,7 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 			if err := repeatQuestion(tx, r, all[stored.FingerprintOf(id)]); err != nil {
 				return err
 			}
-			i := stored.Interrupt{ID: id, Terms: terms[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
+			i := stored.Interrupt{ID: id, Terms: terms[id], Call: calls[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
 			i.Terms.ExpectsApproval = i.Terms.ExpectsApproval && tx.level >= event.LevelLifetimes
 			setInterrupt(tx, t, r.Thread, all, i)
 		}

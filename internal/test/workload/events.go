@@ -67,6 +67,9 @@ func asking(w *Workload) string {
 		} else if w.has(event.LevelLifetimes) {
 			terms += sometimes(w, 4, `,"metadata":{"runlog.expects":"approval"}`)
 		}
+		if w.has(event.LevelConversations) {
+			terms += sometimes(w, 2, `,"toolCallId":"a"`)
+		}
 		all = append(all, `{"id":"`+id+`","reason":"r"`+terms+`}`)
 	}
 	return `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[` + strings.Join(all, ",") + `]}}`
@@ -79,6 +82,9 @@ func answering(w *Workload, thread event.ThreadID) string {
 		payload := `,"payload":1`
 		if w.has(event.LevelLifetimes) {
 			payload = of(w, payload, `,"payload":{"approved":true}`, `,"payload":{"approved":false}`)
+		}
+		if w.has(event.LevelConversations) {
+			payload += sometimes(w, 2, `,"metadata":{"runlog.askedBy":"r1"}`)
 		}
 		all = append(all, `{"interruptId":"`+id+`","status":"`+of(w, "resolved", "resolved", "cancelled")+`"`+sometimes(w, 2, payload)+`}`)
 	}

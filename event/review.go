@@ -1,0 +1,84 @@
+package event
+
+import (
+	"regexp"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// AskedByKey is a field in the metadata of an entry of resume. It names the run that asked. The answer is rejected if the
+// interrupt with that id now comes from another run.
+const AskedByKey = "runlog.askedBy"
+
+// Review says at which moment a node has found that a resume still means what its sender saw. That takes transcripts, which
+// Apply cannot read. So Apply only checks that the review is not outdated.
+//
+// The value is the number of the thread's runs that had ended. 0 means no review, because the run that asked has ended.
+type Review uint64
+
+// Decision is what an entry of resume says about its interrupt.
+type Decision struct {
+	// AskedBy is empty if the entry does not name the run that asked. See [AskedByKey].
+	AskedBy RunID
+	// Permits is true unless the entry is a cancellation or a plain no. A host can take any other payload for a yes.
+	Permits bool
+}
+
+// DecisionsOf returns the decisions of a RUN_STARTED, bare or wrapped, by the ids of their interrupts. Apply stores the result,
+// so the rules must not change.
+func DecisionsOf(started []byte) map[string]Decision {
+	decisions := make(map[string]Decision)
+	list := scan.Elements(scan.Member(scan.Member(bareOf(started), "input"), "resume"))
+	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		decisions[textIn(v, "interruptId")] = Decision{AskedBy: askedByIn(scan.Member(v, "metadata")), Permits: permits(v)}
+	}
+	return decisions
+}
+
+// askedByIn returns the JSON of a value that is no string, so that a mistake does not switch the check off.
+func askedByIn(metadata []byte) RunID {
+	if value := scan.Member(metadata, AskedByKey); !scan.IsString(value) && !scan.IsNull(value) {
+		return RunID(value)
+	}
+	return RunID(textIn(metadata, AskedByKey))
+}
+
+func permits(entry []byte) bool {
+	payload := scan.Member(entry, "payload")
+	denies := string(payload) == "false" || string(scan.Member(payload, "approved")) == "false" && namesOnce(payload, "approved")
+	return InterruptStatus(textIn(entry, "status")) == InterruptResolved && !denies
+}
+
+// Fits reports whether the decision can be meant for an interrupt of this run. Packages with a tenant show ids without it.
+func (d Decision) Fits(asker RunID) bool {
+	return d.AskedBy == "" || d.AskedBy == asker || RunID(Tenant(asker))+d.AskedBy == asker
+}
+
+// AskedCalls returns the ids of the calls that the interrupts of a RUN_FINISHED name, by the ids of the interrupts. Apply stores
+// the result, so the rules must not change.
+func AskedCalls(finished []byte) map[string]string {
+	calls := make(map[string]string)
+	list := scan.Elements(InterruptsOf(finished))
+	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		if id, call := textIn(v, "id"), textIn(v, "toolCallId"); calls[id] == "" && len(call) <= maxHeaderID {
+			calls[id] = call
+		}
+	}
+	return calls
+}
+
+// transcriptSuffix matches what a transcript adds to an id that was used before.
+var transcriptSuffix = regexp.MustCompile(`(--r?\d+)+$`)
+
+// SpellingsOfCall returns the ids with which events can refer to a call. A host can have read id from a transcript.
+func SpellingsOfCall(id string) []string {
+	if id == "" {
+		return nil
+	}
+	return []string{id, transcriptSuffix.ReplaceAllString(id, "")}
+}
+
+// HasCall reports whether the run has a call with this id that waits for its result, or a result with this id.
+func (w *Walk) HasCall(id string) bool {
+	return w.find(SpanToolCall, id) >= 0 || w.used(HashID(spanResult, id))
+}

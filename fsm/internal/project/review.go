@@ -1,0 +1,146 @@
+package project
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection"
+)
+
+// ReviewAnswers checks that the answers in the RUN_STARTED of a run still mean what their sender saw. The error is an
+// [*event.InterruptNotPending] if another run has replaced an interrupt or its call. Apply finds all other flaws of an answer.
+// Usually the run that asked is the newest one, and no event is read.
+func (rd *ProjectionReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, error) {
+	for tries := 0; ; tries++ {
+		review, err := rd.reviewOnce(ctx, thread, run, started)
+		if errors.Is(err, event.ErrInterruptNotPending) && hasAnswered(rd.state, run) {
+			return review, nil // a repeated request gets its first outcome
+		}
+		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
+			return review, rd.state.NoteDamage(err)
+		}
+	}
+}
+
+func hasAnswered(s *state.State, id event.RunID) bool {
+	r, err := s.ReadRun(id)
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	return r.Run.Answers > 0
+}
+
+func (rd *ProjectionReader) reviewOnce(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, error) {
+	review, approved, err := overtakenApprovals(ctx, rd.state, thread, run, started)
+	if err != nil || len(approved) == 0 {
+		return review, err
+	}
+	all, err := rd.readThread(ctx, thread)
+	if err != nil {
+		return review, err
+	}
+	defer closeAll(all)
+	runs := heard(all, "")
+	for at, asker := range runs {
+		if interrupts := approved[asker.Run.SID]; interrupts != nil {
+			if err := rd.reviewCalls(ctx, runs[:at+1], runs[at+1:], interrupts); err != nil {
+				return review, err
+			}
+		}
+	}
+	return review, nil
+}
+
+// approvals has the ids of approved interrupts by the runs that asked.
+type approvals map[stored.StreamID][]string
+
+// overtakenApprovals returns the approvals of interrupts that another run follows. It rejects an answer that names a wrong asker.
+func overtakenApprovals(ctx context.Context, s *state.State, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, approvals, error) {
+	t, err := read.NewThreadMoment(s, thread)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer t.Close()
+	interrupts, err := t.AllInterrupts()
+	if err != nil {
+		return 0, nil, err
+	}
+	var newest stored.StreamID
+	err = t.Each(ctx, "", func(r *stored.Run) bool {
+		newest = r.SID
+		return r.ID == run
+	})
+	if err != nil {
+		return 0, nil, err
+	}
+	decisions, approved := event.DecisionsOf(started.Raw), make(approvals)
+	for _, answer := range started.Header.Dialogue.Answers {
+		switch i := interrupts[stored.FingerprintOf(answer.InterruptID)]; {
+		case i == nil:
+		case !decisions[i.ID].Fits(i.Asked):
+			return t.Review(), nil, &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptReplaced, ByRunID: i.Asked}
+		case decisions[i.ID].Permits && i.Status == event.InterruptPending && i.AskedBy != newest:
+			approved[i.AskedBy] = append(approved[i.AskedBy], i.ID)
+		}
+	}
+	return t.Review(), approved, nil
+}
+
+// reviewCalls follows the calls of interrupts through the later runs. The last run of history has asked. A run that had an approval
+// for the call may have changed it, because approvers can edit arguments.
+func (rd *ProjectionReader) reviewCalls(ctx context.Context, history, later []*state.RunRead, interrupts []string) error {
+	asker := history[len(history)-1]
+	var calls map[string]string
+	err := asker.Each(ctx, asker.Run.Terminal, func(r event.Record) bool {
+		calls = event.AskedCalls(r.Raw)
+		return false
+	})
+	interrupts = slices.DeleteFunc(interrupts, func(id string) bool { return calls[id] == "" })
+	if err != nil || len(interrupts) == 0 {
+		return err
+	}
+	runs := slices.Concat(history, later)
+	if err := reserveFold(ctx, projection.KindTranscript, runs[len(runs)-1].Run.Tail, runs...); err != nil {
+		return err
+	}
+	transcript, err := rd.foldRuns(ctx, history, projection.KindTranscript, asker.Run.Tail)
+	if err != nil {
+		return err
+	}
+	watches := make(map[string]*projection.CallWatch)
+	for _, id := range interrupts {
+		watches[id] = projection.WatchCall(transcript, calls[id])
+	}
+	for _, s := range later {
+		decisions, err := continueTranscript(ctx, transcript, s)
+		if err != nil {
+			return err
+		}
+		for _, id := range interrupts {
+			if watches[id].Replaced() && !decisions[id].Permits {
+				return &event.InterruptNotPending{InterruptID: id, Status: event.InterruptReplaced, ByRunID: s.Run.ID, ToolCallID: calls[id]}
+			}
+		}
+	}
+	return nil
+}
+
+// continueTranscript adds a run to a transcript, and returns the decisions with which the run has started.
+func continueTranscript(ctx context.Context, transcript projection.Fold, s *state.RunRead) (decisions map[string]event.Decision, err error) {
+	projection.BeginRun(transcript, s.Run.ID)
+	projection.NumberRun(transcript, uint64(s.Run.Ordinal)+1)
+	err = s.Each(ctx, 0, func(r event.Record) bool {
+		if r.Offset == 0 && s.Run.Answers > 0 {
+			decisions = event.DecisionsOf(r.Raw)
+		}
+		transcript.Apply(r)
+		return true
+	})
+	return decisions, err
+}

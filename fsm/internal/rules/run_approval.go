@@ -1,0 +1,142 @@
+package rules
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// An approval covers only the call that the approver saw. An [event.Review] covers the runs that have ended. These rules cover
+// the open runs between the interrupt and its answer, whose events still become part of the answer's history.
+
+// threadInterrupts has the interrupts of a thread by the hash of their ids.
+type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
+
+// checkApprovals refuses events that would let an answer count for something else. checkAnswers has accepted them. Below
+// [event.LevelConversations], it refuses nothing: no event has a review, and no interrupt has a call or a decision.
+func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
+	for n := range events {
+		if d := events[n].Header.Dialogue; d != nil && len(d.Answers) > 0 {
+			if refusal, err := checkReview(tx, r, &events[n]); refusal != nil || err != nil {
+				return refusal, err
+			}
+		}
+	}
+	if r.Ordinal == 0 || !slices.ContainsFunc(events, func(e event.Event) bool { return startsCall(&e) || e.Header.Dialogue != nil }) {
+		return nil, nil
+	}
+	return checkAnswersBehind(tx, r, events)
+}
+
+func startsCall(e *event.Event) bool {
+	return e.Header.Type == event.TypeToolCallStart || e.Header.Type == event.TypeToolCallChunk
+}
+
+// checkReview refuses answers whose review is outdated, and approvals of a call that an open run has begun to write again.
+func checkReview(tx *transaction, r *stored.Run, started *event.Event) (event.Refusal, error) {
+	t, err := tx.state.FindThread(r.Thread)
+	if err != nil {
+		return nil, err
+	}
+	said, open := started.Header.Dialogue, tx.state.OpenRuns.InThread(r.Thread)
+	if said.Review != 0 && said.Review != t.Review(len(open)) {
+		return &event.StaleVerdict{}, nil
+	}
+	all, err := tx.state.InterruptsOf(&t, r.Thread)
+	if err != nil {
+		return nil, err
+	}
+	decisions := event.DecisionsOf(started.Raw)
+	for _, answer := range said.Answers {
+		i := all[stored.FingerprintOf(answer.InterruptID)]
+		if i.Call == "" || !decisions[i.ID].Permits {
+			continue
+		}
+		for _, other := range open {
+			if !between(i.AskedBy, other.SID, r.SID) || other.Queued() || hasApproval(all, other.SID, i.Call) {
+				continue
+			}
+			switch has, err := hasCall(tx, other.SID, i.Call); {
+			case err != nil:
+				return nil, err
+			case has:
+				return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptReplaced, ByRunID: other.ID, ToolCallID: i.Call}, nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+// checkAnswersBehind refuses events that replace a call or an interrupt for which a newer open run has the answer.
+func checkAnswersBehind(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
+	open := tx.state.OpenRuns.InThread(r.Thread)
+	if len(open) == 0 || open[len(open)-1].SID == r.SID {
+		return nil, nil
+	}
+	t, err := tx.state.FindThread(r.Thread)
+	if err != nil || t.Interrupts == 0 {
+		return nil, err
+	}
+	all, err := tx.state.InterruptsOf(&t, r.Thread)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range stored.SortedKeys(all) {
+		i := all[id]
+		isAnswerer := func(o *stored.OpenRun) bool { return o.SID == i.Answered }
+		if !i.Permitted || !between(i.AskedBy, r.SID, i.Answered) || !slices.ContainsFunc(open, isAnswerer) || hasApproval(all, r.SID, i.Call) {
+			continue
+		}
+		if n := slices.IndexFunc(events, func(e event.Event) bool { return displaces(r, &e, i) }); n >= 0 {
+			const reason = "run %s has the answer to interrupt %q, so a new call or interrupt needs another id"
+			return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, i.Answerer, i.ID)}, nil
+		}
+	}
+	return nil, nil
+}
+
+// displaces reports whether an event of r starts the call of an interrupt again, or asks something else with its id. A run that
+// has answers to some interrupts may repeat the others.
+func displaces(r *stored.Run, e *event.Event, i *stored.Interrupt) bool {
+	if startsCall(e) {
+		return slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID)
+	}
+	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Asked, i.ID) {
+		return false
+	}
+	if i.Call == "" {
+		return i.Pinned && r.Answers == 0
+	}
+	return event.AskedCalls(e.Raw)[i.ID] != i.Call
+}
+
+// between reports whether three runs were created in this order.
+func between(older, run, newer stored.StreamID) bool {
+	return slices.Compare(older[:], run[:]) < 0 && slices.Compare(run[:], newer[:]) < 0
+}
+
+// hasApproval reports whether a run has an approval of its own for a call. It may then repeat the call.
+func hasApproval(all threadInterrupts, run stored.StreamID, call string) bool {
+	for _, i := range all { // in any order
+		if i.Answered == run && i.Permitted && i.Call == call {
+			return true
+		}
+	}
+	return false
+}
+
+// hasCall reports whether an open run has started a call with this id, or has given it a result.
+func hasCall(tx *transaction, run stored.StreamID, call string) (bool, error) {
+	r, err := tx.state.RunOf(run)
+	if err != nil {
+		return false, err
+	}
+	used, err := tx.state.UsedIDs(r)
+	if err != nil {
+		return false, err
+	}
+	walk := event.NewWalk(r.Progress(), event.Rules{Used: used.Has})
+	return slices.ContainsFunc(event.SpellingsOfCall(call), walk.HasCall), nil
+}

@@ -1,0 +1,164 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+)
+
+const (
+	approved    = `"status":"resolved","payload":{"approved":true}`
+	turnFails   = `{"type":"RUN_ERROR","message":"m"}`
+	turnEnds    = `{"type":"RUN_FINISHED"}`
+	callAnswers = `{"type":"TOOL_CALL_RESULT","toolCallId":"c","messageId":"m","content":"x"}`
+)
+
+func callOf(id, name, arguments string) string {
+	return fmt.Sprintf(`{"type":"TOOL_CALL_CHUNK","toolCallId":%q,"toolCallName":%q,"delta":%q}`, id, name, arguments)
+}
+
+func askAbout(interrupt, call string) string {
+	return fmt.Sprintf(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":%q,"reason":"r","toolCallId":%q}]}}`, interrupt, call)
+}
+
+// turnIn returns the events of a run. resume is its answer to q, or empty.
+func turnIn(thread, resume string, events ...string) string {
+	started := fmt.Sprintf(`{"type":"RUN_STARTED","threadId":%q}`, thread)
+	if resume != "" {
+		started = `{"type":"RUN_STARTED",` + answerIn(thread, resume)[1:]
+	}
+	return strings.Join(append([]string{started}, events...), "\n")
+}
+
+func askedBy(run string) string { return `,"metadata":{"runlog.askedBy":` + run + `}` }
+
+var largeRefund = callOf("c", "refund", `{"euros":900}`)
+
+func TestApprovalCoversOnlyItsCall(t *testing.T) {
+	t.Parallel()
+	const snapshot = `{"type":"MESSAGES_SNAPSHOT","messages":[{"id":"c","role":"assistant","toolCalls":[` +
+		`{"id":"c","type":"function","function":{"name":"refund","arguments":"{}"}}]}]}`
+	for _, level := range []event.Level{event.LevelLifetimes, event.LevelCurrent} {
+		h := serve(t, newNode(t, level))
+		for thread, later := range map[string]struct {
+			resume   string
+			events   []string
+			replaces bool
+		}{
+			"other-arguments":    {"", []string{largeRefund, askAbout("p", "c")}, true},
+			"other-name":         {"", []string{callOf("c", "charge", `{"euros":5}`), turnEnds}, true},
+			"half-arguments":     {"", []string{callOf("c", "refund", `{"euros":5`), turnFails}, true},
+			"close-number":       {"", []string{callOf("c", "refund", `{"euros":5.00000000000000000001}`), turnEnds}, true},
+			"still-open":         {"", []string{largeRefund}, true},
+			"with-result":        {"", []string{largeRefund, callAnswers, turnEnds}, true},
+			"after-a-result":     {"", []string{callAnswers, largeRefund, turnEnds}, true},
+			"snapshot":           {"", []string{snapshot, turnEnds}, true},
+			"after-cancellation": {`"status":"cancelled"`, []string{largeRefund, turnFails}, true},
+			"same-call":          {"", []string{callOf("c", "refund", `{ "euros": 5 }`), turnEnds}, false},
+			"other-id":           {"", []string{callOf("d", "refund", `{"euros":900}`), askAbout("p", "d")}, false},
+			"edited":             {approved, []string{largeRefund, turnFails}, false},
+			"after-the-approval": {approved, []string{callAnswers, largeRefund, turnFails}, false},
+		} {
+			h.must(200, "POST", "/v1/runs/"+thread+"-1/events", askRefund(thread, ""))
+			h.must(200, "POST", "/v1/runs/"+thread+"-2/events", turnIn(thread, later.resume, later.events...))
+			h.must(200, "POST", "/v1/runs/"+thread+"-3/events", turnIn(thread, "", turnEnds))
+			if !later.replaces {
+				h.must(201, "POST", "/v1/runs", answerIn(thread, approved))
+				continue
+			}
+			rejected := h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", answerIn(thread, approved))
+			h.has(rejected, "interruptStatus", `"replaced"`, "byRunId", `"`+thread+`-2"`, "toolCallId", `"c"`)
+			h.must(200, "POST", "/v1/runs/"+thread+"-4/events", turnIn(thread, `"status":"resolved","payload":{"approved":false}`, turnFails))
+			h.must(201, "POST", "/v1/runs", answerIn(thread, `"status":"cancelled"`))
+		}
+	}
+}
+
+func TestEveryRouteReviewsAnswers(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", "", largeRefund, turnEnds))
+	h.must(201, "POST", "/v1/runs", `{"runId":"empty","threadId":"t","started":false}`)
+	started := turnIn("t", approved)
+	for _, way := range []struct{ method, path, body string }{
+		{"POST", "/v1/runs/new/events", started},
+		{"POST", "/v1/runs/empty/events", strings.Replace(started, `"threadId":"t",`, "", 1)},
+		{"PUT", "/v1/stream/runs/new", "[" + started + "]"},
+		{"POST", "/v1/stream/runs/empty", "[" + started + "]"},
+	} {
+		h.problem(409, "interrupt_not_pending", way.method, way.path, way.body, "Content-Type", "application/json")
+	}
+	if r := h.must(200, "POST", "/v1/append", `{"runId":"new","events":[`+started+"]}\n"); !strings.Contains(string(r.body), `"replaced"`) {
+		t.Errorf("the stream of appends answers %s", r.body)
+	}
+}
+
+func TestAnswerNamesTheRunThatAsked(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/a:first/events", askRefund("a:t", ""))
+	h.must(200, "POST", "/v1/runs/a:second/events", turnIn("a:t", "", largeRefund, askAbout("q", "c")))
+	for _, resume := range []string{approved + askedBy(`"a:first"`), approved + askedBy("7"), `"status":"cancelled"` + askedBy(`"first"`)} {
+		rejected := h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", answerIn("a:t", resume))
+		h.has(rejected, "interruptStatus", `"replaced"`, "byRunId", `"a:second"`, "toolCallId", "")
+	}
+	for i, asker := range []string{`"second"`, "null"} {
+		h.must(200, "POST", fmt.Sprintf("/v1/runs/a:%d/events", i), turnIn("a:t", approved+askedBy(asker), turnFails))
+	}
+	answer := `{"runId":"a:answer",` + answerIn("a:t", approved+askedBy(`"a:second"`))[1:]
+	h.must(201, "POST", "/v1/runs", answer)
+	h.must(200, "POST", "/v1/runs/a:answer/events", askAbout("q", "c"))
+	h.must(200, "POST", "/v1/runs", answer) // the request is repeated
+}
+
+func TestOpenTurnCannotReplaceWhatIsApproved(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for thread, c := range map[string]struct {
+		call, resume, next string
+		status             int
+	}{
+		"same-call-id":      {"c", approved, largeRefund, 422},
+		"id-of-transcript":  {"c--r1", approved, largeRefund, 422},
+		"same-interrupt-id": {"c", approved, askAbout("q", "d"), 422},
+		"named-asker":       {"", approved + askedBy(`"named-asker-1"`), askAbout("q", ""), 422},
+		"unnamed-asker":     {"", approved, askAbout("q", ""), 200},
+		"same-interrupt":    {"c", approved, askAbout("q", "c"), 200},
+		"other-call-id":     {"c", approved, callOf("d", "refund", "{}"), 200},
+		"denied":            {"c", `"status":"resolved","payload":false`, largeRefund, 200},
+	} {
+		h.must(200, "POST", "/v1/runs/"+thread+"-1/events", turnIn(thread, "", callOf("c", "refund", "{}"), askAbout("q", c.call)))
+		h.must(200, "POST", "/v1/runs/"+thread+"-2/events", turnIn(thread, ""))
+		h.must(201, "POST", "/v1/runs", `{"onBusy":"enqueue",`+answerIn(thread, c.resume)[1:])
+		h.must(c.status, "POST", "/v1/runs/"+thread+"-2/events", c.next)
+	}
+}
+
+// overtakenReader calls a function after each review.
+type overtakenReader struct {
+	Reader
+	after func()
+}
+
+func (r overtakenReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, error) {
+	defer r.after()
+	return r.Reader.ReviewAnswers(ctx, thread, run, started)
+}
+
+func TestTurnBetweenReviewAndProposal(t *testing.T) {
+	t.Parallel()
+	for call, status := range map[string]int{"c": 409, "d": 201} {
+		var h *harness
+		turn := sync.OnceFunc(func() {
+			h.must(200, "POST", "/v1/runs/second/events", turnIn("t", "", callOf(call, "refund", "{}"), turnEnds))
+		})
+		h = start(t, func(c *Config) { c.Reader = overtakenReader{c.Reader, turn} })
+		h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+		h.must(status, "POST", "/v1/runs", answerIn("t", approved))
+	}
+}

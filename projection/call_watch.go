@@ -1,0 +1,48 @@
+package projection
+
+import (
+	"bytes"
+	"encoding/json"
+	"reflect"
+)
+
+// CallWatch notices when another call takes the place of one that waits for an approval.
+type CallWatch struct {
+	transcript Fold
+	asked      Call
+	own        Call // the asked call at the last look
+	newest     Call // the newest call with its producer's id at the last look
+}
+
+// WatchCall watches the call to which the next event would refer with this id. transcript must come from [New] with
+// KindTranscript.
+func WatchCall(transcript Fold, id string) *CallWatch {
+	asked := CallOfEvent(transcript, id)
+	return &CallWatch{transcript: transcript, asked: asked, own: asked, newest: CallOfEvent(transcript, asked.OriginalID)}
+}
+
+// Replaced reports whether the events since its last call have given the call another name or other arguments. A different call
+// with the same id counts while it has no result, because the result of the approved call would go to it.
+func (w *CallWatch) Replaced() bool {
+	own, newest := CallWithID(w.transcript, w.asked.ID), CallOfEvent(w.transcript, w.asked.OriginalID)
+	differs := func(now, before Call) bool { return now.Known && !sameCall(now, before) && !sameCall(now, w.asked) }
+	replaced := differs(own, w.own) || differs(newest, w.newest) && !newest.Answered
+	w.own, w.newest = own, newest
+	return replaced
+}
+
+// sameCall ignores spaces, escapes and the order of fields, because frameworks encode arguments again.
+func sameCall(a, b Call) bool {
+	return a.Name == b.Name && (a.Arguments == b.Arguments || reflect.DeepEqual(decodedArguments(a), decodedArguments(b)))
+}
+
+// decodedArguments keeps the digits of numbers, so that two long account numbers differ. It returns bytes if the text is no JSON.
+func decodedArguments(c Call) (value any) {
+	text := []byte(c.Arguments)
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	if !json.Valid(text) || decoder.Decode(&value) != nil {
+		return text
+	}
+	return value
+}
