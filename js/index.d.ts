@@ -62,8 +62,8 @@ export type ChatInput = {
   resume?: readonly Answer[];
 };
 
-/** The answer to a question. */
-export type Answer = { interruptId: string; status: "resolved" | "cancelled"; payload?: unknown };
+/** The answer to a question. With `"runlog.askedBy"` in `metadata`, it counts only for the question of the run with that id. */
+export type Answer = { interruptId: string; status: "resolved" | "cancelled"; payload?: unknown; metadata?: Record<string, unknown> };
 
 /** An AG-UI message. Its `role` says which members it has. */
 export type Message = { id: string; name?: string; subagentRunId?: string; encryptedValue?: string; metadata?: Record<string, any> } & (
@@ -91,7 +91,7 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
 
 /**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
- * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged`, `context_lost`, `no_first_input` or `callback_failed`.
+ * docs/reference/api.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged`, `context_lost`, `interrupt_outdated`, `no_first_input` or `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });

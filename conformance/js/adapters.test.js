@@ -20,6 +20,8 @@ import { overloaded, unique } from "./scripted-model.js";
 
 /** @type {Array<{ payload: any, means: string }>} */
 const answers = JSON.parse(readFileSync(new URL("../answers.json", import.meta.url), "utf8"));
+/** @type {Array<{ ids: string, approves: number[] }>} */
+const twoInterrupts = JSON.parse(readFileSync(new URL("../two-interrupts.json", import.meta.url), "utf8"));
 const oldCommit = "06136c83";
 const interrupted = '{"status":"interrupted","reason":"host_lost"}';
 
@@ -451,6 +453,53 @@ for (const [name, framework] of Object.entries(frameworks)) {
         await thread.turn(agent, { resume: [{ ...answer, payload }] });
         if (means === "no") await thread.turn({ ...agent, options: { messages: await messagesWith(thread, payload && payload.approved) } }, {}, { parentRunId });
         assert.equal(payments, Number(means === "yes" && (payload !== true || name !== "the AI SDK")));
+      });
+    }
+  });
+
+  describe(`${name}: the interrupts of two turns`, { concurrency: 4 }, () => {
+    /** @param {string} ids @param {(euros: number) => Record<string, unknown>} [inputFor] */
+    async function askTwice(ids, inputFor = question) {
+      const thread = new Thread(framework);
+      /** @type {number[]} */
+      const paid = [];
+      /** @type {Agent} */
+      const agent = { plan: [], approve: ["pay"], tools: { pay: ({ input }) => (paid.push(input.euros), `paid ${input.euros}`) } };
+      const approvals = new Map();
+      for (const euros of [10, 900]) {
+        await thread.turn({ ...agent, calls: ["pay"], input: { euros }, callId: ids === "repeated" ? "call-1" : undefined }, inputFor(euros));
+        const [{ interruptId, runId }] = (await log.history(thread.id)).interrupts.slice(-1);
+        approvals.set(euros, { interruptId, status: "resolved", payload: { approved: true }, metadata: { "runlog.askedBy": runId } });
+      }
+      const amounts = async () => (await log.history(thread.id)).messages.flatMap(({ toolCalls }) => toolCalls ?? []).map((call) => JSON.parse(call.function.arguments).euros);
+      return { thread, agent, paid, approvals, amounts };
+    }
+
+    for (const { ids, approves } of twoInterrupts) {
+      it(`with ${ids} ids, the approvals of ${approves.join(" and ")} each pay that amount or say why not`, async () => {
+        const { thread, agent, paid, approvals, amounts } = await askTwice(ids);
+        for (const euros of approves) {
+          const { error } = await thread.turn(agent, { resume: [approvals.get(euros)] }).catch((error) => ({ error }));
+          if (name === "the AI SDK" && euros === 10) { // the second message has denied that call
+            assert.deepEqual([error?.code, paid], [ids === "repeated" ? "interrupt_not_pending" : "interrupt_outdated", []]);
+          } else {
+            assert.deepEqual([error, paid.splice(0)], [undefined, [euros]]);
+            assert.deepEqual([thread.seen.results.length, thread.seen.results[euros === 10 ? 0 : 1]], [2, `paid ${euros}`]);
+          }
+        }
+        assert.deepEqual(await amounts(), [10, 900]);
+      });
+    }
+
+    if (name === "the AI SDK") {
+      it("a turn without a message does not replace the open call", async () => {
+        assert.deepEqual(await (await askTwice("repeated", (euros) => (euros === 10 ? question() : {}))).amounts(), [10, 900]);
+      });
+    } else {
+      it("one run can approve both", async () => {
+        const { thread, agent, paid, approvals } = await askTwice("repeated");
+        const { error } = await thread.turn(agent, { resume: [...approvals.values()] });
+        assert.deepEqual([error, paid.length, thread.seen.results], [undefined, 2, ["paid 10", "paid 900"]]);
       });
     }
   });

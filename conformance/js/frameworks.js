@@ -5,12 +5,14 @@ import { call, scripted, text, unique } from "./scripted-model.js";
 import { toolOf } from "./tanstack-agent.js";
 
 /**
- * @typedef {{ step: import("@runlog/client").Step, context: any }} ToolContext
+ * @typedef {{ step: import("@runlog/client").Step, context: any, input: any }} ToolContext
  * @typedef {Object} Agent
  * @property {string[][]} plan the tools that the model calls in each turn. Then it answers
  * @property {Record<string, (given: ToolContext) => unknown>} tools
  * @property {string[]} [approve] the tools that need an approval
  * @property {string} [callId] the id of each call, as some models send it
+ * @property {object} [input] the arguments of each call
+ * @property {string[]} [calls] the tools that the model calls, whatever the plan says
  * @property {unknown} [context]
  * @property {(seen: Seen) => unknown} [onModel] is called before each answer of the model
  * @property {Record<string, unknown>} [options] of `invoke`
@@ -24,9 +26,9 @@ import { toolOf } from "./tanstack-agent.js";
  * @param {Agent} agent
  * @param {Seen} seen
  */
-async function nextCalls({ plan, onModel }, seen) {
+async function nextCalls({ plan, calls, onModel }, seen) {
   await onModel?.(seen);
-  return plan.find((_, turn) => plan.slice(0, turn).flat().length === seen.results.length) ?? [];
+  return calls ?? plan.find((_, turn) => plan.slice(0, turn).flat().length === seen.results.length) ?? [];
 }
 
 /** @type {Framework} */
@@ -34,11 +36,11 @@ function aiSdk({ aiSdk: { invoke } }, run, agent) {
   const model = scripted(async (prompt) => {
     const outputs = prompt.filter(({ role }) => role === "tool").flatMap(({ content }) => content).map(({ output }) => output.value ?? output.type);
     const names = await nextCalls(agent, { results: outputs, instructions: prompt.filter(({ role }) => role === "system").map(({ content }) => content) });
-    return names.length > 0 ? names.map((name) => call(name, {}, agent.callId ? { toolCallId: agent.callId } : {})) : text("answer");
+    return names.length > 0 ? names.map((name) => call(name, agent.input ?? {}, agent.callId ? { toolCallId: agent.callId } : {})) : text("answer");
   });
   const names = Object.keys(agent.tools);
   const toolFor = (/** @type {string} */ name) => tool({
-    inputSchema: jsonSchema({ type: "object" }), needsApproval: agent.approve?.includes(name), execute: (_, given) => agent.tools[name](/** @type {any} */ (given)),
+    inputSchema: jsonSchema({ type: "object" }), needsApproval: agent.approve?.includes(name), execute: (input, given) => agent.tools[name](/** @type {any} */ ({ ...given, input })),
   });
   return invoke(run, streamText, {
     model, stopWhen: stepCountIs(10), allowSystemInMessages: true, tools: Object.fromEntries(names.map((name) => [name, toolFor(name)])),
@@ -65,13 +67,13 @@ const tanstack = (middleware) => ({ tanstack: { invoke } }, run, agent) => {
       for (const toolCallName of names) {
         const toolCallId = agent.callId ?? crypto.randomUUID();
         yield { type: "TOOL_CALL_START", toolCallId, toolCallName, parentMessageId: messageId };
-        yield { type: "TOOL_CALL_ARGS", toolCallId, delta: "{}" };
+        yield { type: "TOOL_CALL_ARGS", toolCallId, delta: JSON.stringify(agent.input ?? {}) };
         yield { type: "TOOL_CALL_END", toolCallId };
       }
       yield { type: "RUN_FINISHED", runId, threadId, finishReason: names.length > 0 ? "tool_calls" : "stop" };
     },
   };
-  const tools = Object.entries(agent.tools).map(([name, execute]) => toolOf(name, (_, given) => execute(given), { needsApproval: agent.approve?.includes(name) }));
+  const tools = Object.entries(agent.tools).map(([name, execute]) => toolOf(name, (input, given) => execute({ ...given, input }), { needsApproval: agent.approve?.includes(name) }));
   return invoke(run, chat, { adapter, tools, middleware, debug: false, context: agent.context, ...agent.options });
 };
 

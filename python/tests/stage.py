@@ -23,6 +23,7 @@ TESTS = Path(__file__).parent
 INTERRUPTED = '{"status":"interrupted","reason":"host_lost"}'
 TIMED_OUT = '{"status":"interrupted","reason":"timeout"}'
 DAY = 86_400
+TWO_INTERRUPTS = json.loads((TESTS / "../../conformance/two-interrupts.json").read_text())
 ANSWERS = [(row["payload"], row["means"]) for row in json.loads((TESTS / "../../conformance/answers.json").read_text())]
 
 
@@ -230,6 +231,21 @@ class Stage:
     async def interrupts(self) -> list[dict[str, Any]]:
         found = (await self.log.thread(self.thread_id))["interrupts"]
         return [one["interrupt"] for one in found if one["status"] == "pending"]
+
+    async def ask_twice(self, agent: Any) -> dict[int, dict[str, Any]]:
+        """Asks for two amounts before anybody decides, and returns the input that approves each."""
+        approvals = {}
+        for euros in (10, 900):
+            await self.turn(agent, str(euros), "waiting")
+            asked = (await self.log.thread(self.thread_id))["interrupts"][-1]
+            [entry] = answer(asked["interrupt"], {"approved": True})["resume"]
+            approvals[euros] = {"resume": [entry | {"metadata": {"runlog.askedBy": asked["runId"]}}]}
+        return approvals
+
+    async def amounts(self) -> list[int]:
+        """Returns the argument `euros` of each call in the transcript."""
+        calls = [call for message in await self.messages("assistant") for call in message.get("toolCalls", ())]
+        return [json.loads(call["function"]["arguments"])["euros"] for call in calls]
 
     def close(self) -> None:
         for process in self.processes:

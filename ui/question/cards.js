@@ -46,15 +46,19 @@ const needsWrite = (asked) => asked.interrupt.metadata?.["runlog.needs"] === "wr
 /** @param {Question} asked */
 const keyOf = ({ runId, interruptId }) => JSON.stringify([runId, interruptId]);
 
-/** The request that answers questions of a thread. @param {string} threadId @param {[string, Answer][]} given by the id of the interrupt */
-function requestOf(threadId, given) {
-  const resume = given.map(([id, { status, payload }]) => `{"interruptId":${JSON.stringify(id)},"status":"${status}"${payload === undefined ? "" : `,"payload":${payload}`}}`);
+/** The request that answers questions of one run. @param {Question} asked one of them @param {[string, Answer][]} given by the id of the interrupt */
+function requestOf({ threadId, runId }, given) {
+  const metadata = JSON.stringify({ "runlog.askedBy": runId });
+  const resume = given.map(([id, { status, payload }]) => `{"interruptId":${JSON.stringify(id)},"status":"${status}"${payload === undefined ? "" : `,"payload":${payload}`},"metadata":${metadata}}`);
   return `{"threadId":${JSON.stringify(threadId)},"takeoverMs":${takeoverMs},"input":{"resume":[${resume}]}}`;
 }
 
 /** @param {unknown} error */
 function refusal(error) {
   if (!(error instanceof Problem)) return "The node does not answer at the moment. Your answer may have arrived.";
+  if (error.body?.interruptStatus === "replaced") {
+    return error.body.toolCallId ? "A later turn has replaced this call, so it cannot be approved." : "A later turn has replaced this question. Read it again.";
+  }
   if (error.code === "interrupt_not_pending") return error.body?.interruptStatus === "expired" ? "This question has expired." : "This question was already answered.";
   return error.status === 403 ? "Your key or ticket may not answer this question." : error.message;
 }
@@ -119,7 +123,7 @@ export class Cards {
       this.#choose(asked, { name: "Send", status: "resolved", payload }, ofRun);
     };
     return html`<div class="bar">${button(answers.approve)}${button(answers.deny)}
-      ${copyCurl(() => curl("/v1/runs", requestOf(asked.threadId, this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? answers.approve]))))}
+      ${copyCurl(() => curl("/v1/runs", requestOf(asked, this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? answers.approve]))))}
       <details><summary>Another answer</summary><form @submit=${other}>
         <textarea name="answer" aria-label="Answer as JSON" rows="3" spellcheck="false">{"approved": true}</textarea>
         <button ?disabled=${this.#sending} aria-pressed=${several ? String(chosen?.name === "Send") : nothing}>Send</button> ${withdraw}</form></details></div>`;
@@ -135,7 +139,7 @@ export class Cards {
     try {
       const given = new Map([...this.#together(ofRun), asked].map((q) => [q.interruptId, /** @type {Answer} */ (this.#chosen.get(keyOf(q)))]));
       for (const id of await this.#expired(asked, ofRun)) if (!given.has(id)) given.set(id, answers.withdraw);
-      this.answered((await post("/v1/runs", requestOf(asked.threadId, [...given]))).runId);
+      this.answered((await post("/v1/runs", requestOf(asked, [...given]))).runId);
     } catch (e) {
       this.frame.notice(refusal(e));
     }

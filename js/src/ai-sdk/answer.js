@@ -16,6 +16,7 @@ import { marked, outputMetadata } from "./marks.js";
 export class Answer {
   #attempt;
   #tools;
+  #takenIds;
   /** @type {any[]} */
   #parts = [];
   /** @type {Map<string, Recorded["calls"][string]>} */
@@ -31,8 +32,10 @@ export class Answer {
   /**
    * @param {Attempt} attempt
    * @param {Json | undefined} tools
+   * @param {Set<string>} takenIds
    */
-  constructor(attempt, tools) {
+  constructor(attempt, tools, takenIds) {
+    this.#takenIds = takenIds;
     this.#tools = tools;
     this.#attempt = attempt;
     this.#parent = attempt.id;
@@ -119,13 +122,13 @@ export class Answer {
     return part;
   }
 
-  /** Some providers give parallel calls the same id, or none. The log and the steps need different ones. @param {any} part */
+  /** Some providers give several open calls the same id, or none. The log and the steps need different ones. @param {any} part */
   #call(part) {
     const { toolName, input, providerMetadata, providerExecuted } = part;
     const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
     const dynamic = part.dynamic || type === "dynamic" || (!providerExecuted && !this.#tools?.[toolName]) || undefined; // the SDK does the same
     let toolCallId = part.toolCallId || "call";
-    for (let n = 2; this.#calls.has(toolCallId); n++) toolCallId = `${part.toolCallId || "call"}-${n}`;
+    for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++) toolCallId = `${part.toolCallId || "call"}-${n}`;
     this.#callIds.set(part.toolCallId, toolCallId);
     const place = { parentMessageId: this.#parent, metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic, title, toolMetadata })) };
     this.#calls.set(toolCallId, place);

@@ -1,5 +1,6 @@
 import { asSent } from "../cluster/history.js";
 import { isApprovedBy, isRestricted, refuses } from "../conversation/questions.js";
+import { RunlogError } from "../error.js";
 import { canonical, parsed } from "../json.js";
 import { encode } from "../values.js";
 import { markOf } from "./marks.js";
@@ -18,6 +19,20 @@ export function checkApprovals({ toolApproval, tools = {} }, step) {
   const name = Object.keys(tools).find((name) => tools[name]?.needsApproval);
   if (name !== undefined && !("experimental_context" in step)) {
     throw new TypeError(`invoke: this version of the package ai ignores needsApproval, so ${name} would run without an approval. ${advice}`);
+  }
+}
+
+/**
+ * checkApprovedCalls throws if a run brings nothing but approvals of calls that a later turn has denied. None of them would run.
+ * @param {History} history
+ * @param {string} runId
+ */
+export function checkApprovedCalls({ messages, interrupts }, runId) {
+  const denied = new Set(messages.filter(({ metadata }) => metadata?.denied).map(({ toolCallId }) => toolCallId));
+  const answered = interrupts.filter(({ byRunId }) => byRunId === runId);
+  if (answered.length === 0 || messages.at(-1)?.role === "user") return;
+  if (answered.every((asked) => isApprovedBy(asked, runId) && denied.has(asked.interrupt.toolCallId))) {
+    throw new RunlogError("interrupt_outdated", "The approved call cannot run, because the conversation has gone on without it. Cancel the interrupt.");
   }
 }
 

@@ -1,10 +1,11 @@
 // The loop of the AI SDK with steps. A new host runs the loop from its start, and finished calls return their records.
 import { withNewestAnswers } from "../cluster/history.js";
 import { attachmentsOf, withNotes } from "../conversation/attachments.js";
+import { openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/instructions.js";
 import { refuseMistakes } from "../options/names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
-import { checkApprovals, withRealApprovals } from "./approvals.js";
+import { checkApprovals, checkApprovedCalls, withRealApprovals } from "./approvals.js";
 import { Loop } from "./loop.js";
 import { durableModel } from "./model.js";
 import { toModelMessages } from "./model-messages.js";
@@ -44,7 +45,11 @@ export async function invoke(run, agent, given = {}) {
     if (options.messages === undefined && options.prompt === undefined) {
       const { messages, interrupts } = withNewestAnswers(await history(), run.runId);
       const conversation = { messages: [...messages, ...steering.taken], interrupts }; // an earlier `invoke` of this run can have taken some
-      for (const toolCallId of passedOver(conversation)) loop.deny(toolCallId);
+      const denied = passedOver(conversation);
+      const decided = interrupts.filter(({ byRunId }) => byRunId === run.runId).map(({ interrupt }) => interrupt.toolCallId);
+      checkApprovedCalls(conversation, run.runId);
+      for (const toolCallId of denied) loop.deny(toolCallId);
+      loop.takenIds = new Set(openCallIds(messages, [...denied, ...decided]));
       options.messages = await toModelMessages(conversation, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
     }
     for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = await withRealApprovals(options[name], run.runId, history, Boolean(approvalsNeed));

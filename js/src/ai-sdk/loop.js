@@ -22,6 +22,8 @@ export class Loop {
   #needs;
   /** The calls that a step of a tool answers, until the SDK has reported their outcome. @type {Set<string>} */
   executed = new Set();
+  /** The ids of earlier calls that stay without a result. @type {Set<string>} */
+  takenIds = new Set();
   /** The tools that the SDK has. @type {Record<string, any> | undefined} */
   tools;
   /** The objects in which tools can keep something for later ones. */

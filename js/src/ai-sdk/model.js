@@ -95,7 +95,7 @@ class ModelCall {
     if (this.#loop.steps.storesInstructions) await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
     const { stream, ...response } = await unlessAborted(Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })), abortSignal);
     const reader = (this.#reader = stream.getReader());
-    const answer = new Answer(attempt, this.#loop.tools);
+    const answer = new Answer(attempt, this.#loop.tools, this.#loop.takenIds);
     this.#open(response);
     try {
       for (let next; !(next = await reader.read()).done; ) {

@@ -4,6 +4,7 @@ import { readBranch, readThread } from "../cluster/history.js";
 import { claimsLevel } from "../cluster/level.js";
 import { runPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
+import { askedBy } from "../conversation/questions.js";
 import { fallback, hasCode } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { ordinalOf } from "./deleted.js";
@@ -162,7 +163,12 @@ async function sendDecisions(log, request) {
   }
   if (!input) return reply;
   const place = { parentRunId: run.runId, key: await digest(`after\0${run.runId}`) }; // all tabs have this key
-  return ask(log, request, input, place).then((runId) => ({ ...reply, runId }), fallback(reply, "interrupt_not_pending", "thread_busy"));
+  try {
+    return { ...reply, runId: await ask(log, request, input, place) };
+  } catch (error) {
+    if (!hasCode(error, "interrupt_not_pending", "thread_busy") || error.problem?.interruptStatus === "replaced") throw error;
+    return reply; // another tab was faster
+  }
 }
 
 /**
@@ -182,9 +188,10 @@ export async function eventAt(nodes, runId, offset, init) {
  * @param {any[]} parts of the page's answer
  */
 function resumeOf({ interrupts }, parts) {
-  const resume = interrupts.filter(({ status }) => status === "pending" || status === "expired").map(({ interruptId, status }) => {
+  const resume = interrupts.filter(({ status }) => status === "pending" || status === "expired").map(({ interruptId, runId, status }) => {
     const { approved, reason } = parts.find(({ approval }) => approval?.id === interruptId)?.approval ?? {};
-    return approved === undefined || status === "expired" ? { interruptId, status: "cancelled" } : { interruptId, status: "resolved", payload: { approved, reason } };
+    if (approved === undefined || status === "expired") return { interruptId, status: "cancelled" };
+    return { interruptId, status: "resolved", payload: { approved, reason }, metadata: askedBy(runId) };
   });
   return resume.length > 0 ? resume : undefined;
 }

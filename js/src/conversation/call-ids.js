@@ -12,6 +12,18 @@ const mostBytes = 1000;
 export const shortIdOf = (id) => (typeof id === "string" && new TextEncoder().encode(id).length > mostBytes ? digest(id).then((hash) => `call_${hash}`) : undefined);
 
 /**
+ * openCallIds returns the ids of the calls without a result, also as their events have them. A new call with such an id would
+ * replace the earlier one in the transcript.
+ * @param {import("../types.js").History["messages"]} messages
+ * @param {string[]} [settled] the calls that get their results before the model is asked
+ * @returns {string[]}
+ */
+export function openCallIds(messages, settled = []) {
+  const answered = new Set([...messages.map(({ toolCallId }) => toolCallId), ...settled]);
+  return messages.flatMap(({ toolCalls }) => toolCalls ?? []).flatMap(({ id }) => (answered.has(id) ? [] : [id, asSent(id)]));
+}
+
+/**
  * numberedCalls returns two functions that give the calls and the results of one prompt their ids, in the order of the prompt.
  * Some providers use an id again. The transcript then adds something to it, but the framework of the same run does not. So the ids
  * must depend on nothing but the prompt so far, or a later prompt would not begin with the earlier one.

@@ -44,6 +44,9 @@ export function expecting(interrupt, expects) {
 /** @param {any} interrupt */
 export const expectsApproval = (interrupt) => interrupt?.metadata?.[expectsKey] !== undefined;
 
+/** askedBy returns the metadata with which an answer counts only for the interrupt of one run. @param {string} runId */
+export const askedBy = (runId) => ({ "runlog.askedBy": runId });
+
 /** approves reports whether the payload of an answer is a clear yes. @param {any} payload */
 export const approves = (payload) => payload === true || payload?.approved === true;
 

@@ -7,13 +7,13 @@ const original = "runlog.callId";
 /**
  * callNamer returns a function for the chunks of one answer. It replaces the ids that are missing, too long or taken. A call
  * that the provider has run gets no result, so a new call with its id would replace it in the transcript.
- * @param {Set<string>} decided
+ * @param {Set<string>} takenIds
  * @param {any[]} messages the prompt
  * @param {string} suffix
  */
-export function callNamer(decided, messages, suffix) {
+export function callNamer(takenIds, messages, suffix) {
   const provided = messages.flatMap(({ toolCalls }) => toolCalls ?? []).filter(({ metadata }) => metadata?.providerExecuted);
-  const taken = new Set([...decided, ...provided.flatMap(({ id }) => [id, asSent(id)])]), started = new Set();
+  const taken = new Set([...takenIds, ...provided.flatMap(({ id }) => [id, asSent(id)])]), started = new Set();
   let unnamed = 0;
   return async (/** @type {any} */ chunk) => {
     const member = chunk.subtype === "tool-call" ? "entityId" : "toolCallId", sent = chunk[member], isStart = chunk.type === "TOOL_CALL_START";

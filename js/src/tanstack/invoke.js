@@ -1,6 +1,7 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
 import { asSent, withNewestAnswers } from "../cluster/history.js";
 import { withNotes } from "../conversation/attachments.js";
+import { openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/instructions.js";
 import { isApprovedBy, isRestricted, needsOf, restricted } from "../conversation/questions.js";
 import { callEvents, resultEvent } from "../events.js";
@@ -12,6 +13,7 @@ import { toChatMessages } from "./chunks.js";
 import { asAnswered } from "./layout.js";
 import { ModelCalls, errorOf } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
+import { withWaitingCallsClosed } from "./turns.js";
 /** @import { History, Json, RecordContext } from "../types.js" */
 
 /**
@@ -34,14 +36,14 @@ export async function invoke(run, chat, given) {
   loop.restrict(needsOf("approvalsNeed", approvalsNeed), history.interrupts, run.runId);
   const passed = options.messages ? [] : passedOver(history);
   const decided = decidedCalls(history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)));
-  loop.model.decided = new Set(decided.map(([asked]) => asked));
+  loop.model.takenIds = new Set([...decided.map(([asked]) => asked), ...openCallIds(history.messages)]);
   history.messages = withResults(history.messages, await loop.deny(passed.map(({ interrupt }) => interrupt.toolCallId)));
   const input = run.input ?? (history.interrupts.length > 0 && (await /** @type {any} */ (run)[stepsMember].input())); // `record` gives none
   const { resume: answers, parentRunId } = { ...input, ...options };
   const isOpen = (/** @type {string} */ id) => !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
   const resume = answers?.filter((/** @type {any} */ { interruptId }) => isOpen(interruptId));
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
-  const readable = withNotes(options.messages ?? history.messages, history.messages, await /** @type {any} */ (run)[stepsMember].rejected(history.messages, options.adapter.model));
+  const readable = withNotes(options.messages ?? withWaitingCallsClosed(history, resume ?? []), history.messages, await /** @type {any} */ (run)[stepsMember].rejected(history.messages, options.adapter.model));
   const messages = options.messages ? forModel(readable, allowUntrustedInstructions) : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
   for (const call of editedCalls(history, resume, decided)) loop.tools.edits.set(call.toolCallId, callEvents(call));
   const letGo = scope.keepRun();

@@ -30,8 +30,11 @@ export class ModelCalls {
   busy = false;
   /** Whether this host has called the model. */
   worked = false;
-  /** The ids of the calls that this run has answers for. `chat` would give such an answer to a new call with that id, too. @type {Set<string>} */
-  decided = new Set();
+  /**
+   * The ids of open calls, and of those that this run has answers for. `chat` would give such an answer to a new call, too.
+   * @type {Set<string>}
+   */
+  takenIds = new Set();
 
   /** @param {import("../steps/loop-steps.js").LoopSteps} steps */
   constructor(steps) {
@@ -118,7 +121,7 @@ export class ModelCalls {
     const chunks = [];
     /** @type {{ error: unknown, chunk?: any } | undefined} */
     let failure;
-    const named = callNamer(this.decided, options.messages, (await digest(attempt.id)).slice(0, 8)); // providers limit the length and the characters of an id
+    const named = callNamer(this.takenIds, options.messages, (await digest(attempt.id)).slice(0, 8)); // providers limit the length and the characters of an id
     try {
       if (this.#steps.storesInstructions) await attempt.storeInstructions(options);
       for await (const sent of untilAborted(adapter.chatStream({ ...options, messages: withNumberedCalls(options.messages) }), attempt.step.signal)) {

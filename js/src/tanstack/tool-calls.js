@@ -2,6 +2,7 @@ import { Context } from "../context/context.js";
 import { interruptedResult } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
+import { withResultsInTheirTurns } from "./turns.js";
 /** @import { Attempt, Json } from "../types.js" */
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */
@@ -48,7 +49,8 @@ export class ToolCalls {
       const wrapped = wrap(config.tools);
       const [unknown] = this.#unknown;
       if (phase === "beforeModel" && unknown !== undefined) throw new TypeError(`invoke: noRepeat names ${unknown}, which is no tool`);
-      return { tools: wrapped };
+      if (phase !== "beforeModel") return { tools: wrapped };
+      return { tools: wrapped, providerMessages: withResultsInTheirTurns(config.providerMessages ?? config.messages) };
     };
     /** The options of `chat` that use steps. The middleware finds the tools that MCP servers and other middleware add. */
     this.options = {

@@ -33,3 +33,9 @@ def provider_id(call: Json) -> str:
 def as_sent(call_id: str) -> str:
     """Returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before."""
     return re.sub(r"(--r?\d+)+$", "", call_id)
+
+
+def open_call_ids(messages: list[Json]) -> set[str]:
+    """Returns the ids of the calls without a result. A new call with such an id would replace the earlier one."""
+    made = {call["id"] for message in messages for call in message.get("toolCalls") or ()}
+    return made - {message.get("toolCallId") for message in messages}

@@ -18,7 +18,7 @@ from langgraph.types import interrupt
 import ledger
 import runlog
 from runlog.langgraph import durable_tools, invoke
-from stage import Stage, answer
+from stage import TWO_INTERRUPTS, Stage, answer
 
 IDS = {"usual": "functions.x:0", "absent": None, "long": "x/+=" * 500}
 ANSWERS = [["look"], ["look", "look"], ["pay"], ["pay", "look"], []] * 2 + [[]]
@@ -92,3 +92,38 @@ async def test_all_calls_have_one_id(stage: Stage, id: str, build: Any) -> None:
     results = [f"did {turn}.{at}" for turn, names in enumerate(ANSWERS) for at in range(len(names))]
     assert [message["content"] for message in prompts[-1] if message["role"] == "tool"] == results
     assert sorted(await stage.contents("tool")) == sorted(one for one in ledger.entries() if one != "hangs") == results
+
+
+@pytest.mark.parametrize("row", TWO_INTERRUPTS, ids=str)
+async def test_the_interrupts_of_two_turns(stage: Stage, row: dict[str, Any]) -> None:
+    paid = []
+
+    @tool
+    def refund(euros: int) -> str:
+        """Refunds."""
+        interrupt(f"Refund {euros}?")
+        paid.append(euros)
+        return "paid"
+
+    def model(state: MessagesState) -> Any:
+        last = state["messages"][-1]
+        id = "call-1" if row["ids"] == "repeated" else f"call-{last.text}"
+        calls = [{"id": id, "name": "refund", "args": {"euros": int(last.text)}}] if last.type == "human" else []
+        return {"messages": [{"role": "assistant", "content": f"After {last.text}", "tool_calls": calls}]}
+
+    graph = StateGraph(MessagesState).add_node(model)
+    graph.add_node("tools", ToolNode([refund], awrap_tool_call=durable_tools()))
+    graph.add_edge(START, "model").add_conditional_edges("model", tools_condition).add_edge("tools", "model")
+
+    async def agent(run: runlog.Run) -> None:
+        await invoke(run, graph.compile())
+
+    approvals = await stage.ask_twice(agent)
+    for euros in row["approves"]:
+        if euros == 900:
+            await stage.turn(agent, approvals[euros])
+            continue
+        with pytest.raises(runlog.RunlogError) as rejected:  # the second message has closed that call
+            await stage.turn(agent, approvals[euros])
+        assert rejected.value.code == ("interrupt_not_pending" if row["ids"] == "repeated" else "interrupt_outdated")
+    assert (paid, await stage.amounts()) == ([900], [10, 900])

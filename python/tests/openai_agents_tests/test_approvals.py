@@ -12,7 +12,7 @@ from provider import call
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import ANSWERS, INTERRUPTED, Stage, answer, question, until
+from stage import ANSWERS, INTERRUPTED, TWO_INTERRUPTS, Stage, answer, question, until
 
 YES, NO = {"approved": True}, {"approved": False}
 REJECTED = "Tool execution was not approved."
@@ -208,3 +208,23 @@ async def test_the_table_of_answers(stage: Stage, payload: Any, means: str) -> N
     await stage.turn(agent, "Go", "waiting")
     await stage.log.record(agent, run_id=await stage.ask(await reply(stage, payload)))
     assert ledger.entries() == (["pay"] if means == "yes" else [])
+
+
+@pytest.mark.parametrize("row", TWO_INTERRUPTS, ids=str)
+async def test_the_interrupts_of_two_turns(stage: Stage, row: dict[str, Any]) -> None:
+    paid = []
+
+    @function_tool(needs_approval=True)
+    async def pay(euros: int) -> str:
+        paid.append(euros)
+        return f"paid {euros}"
+
+    world = World()
+    world.provider.reuses_ids = row["ids"] == "repeated"
+    agent = runs(world.agent("desk", {str(euros): call("pay", euros=euros) for euros in (10, 900)}, tools=[pay]))
+    approvals = await stage.ask_twice(agent)
+    for count, euros in enumerate(row["approves"], 1):
+        await stage.turn(agent, approvals[euros])
+        assert paid == row["approves"][:count]
+    assert last_results(world) == await stage.contents("tool") == ["paid 10", "paid 900"]
+    assert await stage.amounts() == [10, 900]

@@ -21,12 +21,13 @@ from .._call_ids import logged_id
 from .._cluster._reading import find_run
 from .._consent import refuses
 from .._conversation import NOT_ANSWERED, without_untrusted
+from .._errors import RunlogError
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
 from .._options import flag_of, with_checked_options
 from .._run import Run
 from .._runtime._calling import uninterrupted
 from .._times import timeout_of
-from ._answers import Answers, refusal_for
+from ._answers import Answers, consent_in, refusal_for
 from ._contexts import Contexts
 from ._display import ASIDE, Display
 from ._draining import Draining
@@ -180,6 +181,7 @@ class _Invocation:
         reopening = await Reopening.read(self._saver) if names[:1] in ([], [name]) and self._store.answers() else None
         is_finished = name in names[:-1]  # an earlier host has begun the next invocation
         if reopening:
+            await self._reject_outdated(reopening)
             reopening = reopening if is_finished else await reopening.prepare(self._display)
             self._contexts.run_ids = reopening.run_ids
         if is_finished:
@@ -214,6 +216,18 @@ class _Invocation:
         if corrections := await self._display.withdraw_asides(self._store.own_runs):
             await self._store.commit([], corrections=corrections)
         return await self._values(None)
+
+    async def _reject_outdated(self, reopening: Reopening) -> None:
+        """Raises if the run brings nothing but answers for which the graph no longer waits. It would ignore them."""
+        answers = self._store.answers()
+        if self._store.state.invocations[self._run_id] or self._run._input.get("messages"):
+            return
+        if not all(reopening.is_overtaken(id) and consent_in(answer) is not False for id, answer in answers.items()):
+            return
+        asked = (await self._graph.aget_state({"configurable": {"thread_id": self._thread_id}})).interrupts
+        if not any(one.id in answers for one in asked):
+            detail = "The answer has no effect, because the conversation has gone on without it. Cancel the interrupt."
+            raise RunlogError("interrupt_outdated", detail)
 
     async def _unused_answers(self) -> Answers:
         answers: Answers = {}

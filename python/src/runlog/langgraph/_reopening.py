@@ -60,6 +60,11 @@ class Reopening:
             calls.read(change._replace(run_id=hold.first_run_id) if own else change, answers, own=own)
         return calls
 
+    def is_overtaken(self, interrupt_id: str) -> bool:
+        """Returns whether the graph has had a turn without an answer since it raised an interrupt."""
+        last_turn = self._store.history[self._start - 1].run_id
+        return self._store.state.asked_in[interrupt_id] not in (last_turn, *self.run_ids)
+
     def _is_changed(self) -> bool:
         return not all(are_equal(answers, self._store.answers()) for answers in self._failed.values())
 

@@ -91,10 +91,10 @@ def answer_value(id: str | None, model: str, output: Sequence[TResponseOutputIte
     return {"id": id, "model": model, "output": items, "usage": tokens_of(usage)}
 
 
-def name_calls(items: list[Json], key: str) -> None:
+def name_calls(items: list[Json], key: str, taken: set[str]) -> None:
     """Some providers give calls no id, or one id for different calls. The log and the steps need one for each.
 
-    A call that an answer repeats with its id counts once.
+    A call that an answer repeats with its id counts once. `taken` has the ids of the open calls of earlier runs.
     """
     named: dict[str, object] = {}
     repeated: list[int] = []
@@ -103,7 +103,7 @@ def name_calls(items: list[Json], key: str) -> None:
             id, call = item.get("call_id"), (item["name"], item["arguments"])
             if id and named.get(id) == call:
                 repeated.append(at)
-            elif not id or named.setdefault(id, call) != call:
+            elif not id or named.setdefault(id, call) != call or logged_id(id) in taken:
                 item["call_id"] = f"call_{key[:24]}_{at}"
     for at in reversed(repeated):
         del items[at]

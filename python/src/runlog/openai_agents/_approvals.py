@@ -46,6 +46,8 @@ class Approvals:
         """After `answered`: the calls that have waited."""
         self.denied: set[str] = set()
         """Those that a person has rejected."""
+        self.has_approval = False
+        """Whether a person has approved one."""
         self.call_id = ""
         """One of the calls that have waited, with its id in the transcript."""
         self._before = snapshot(context)
@@ -87,6 +89,7 @@ class Approvals:
                 state.reject(group[0].item, always_reject=refusal.always)
                 self.denied |= {question.id for question in group if question.id == question.call_id}
             elif all(decisions):
+                self.has_approval = True
                 state.approve(group[0].item, always_approve=all(one and one.always for one in decisions))
         return state
 

@@ -85,6 +85,11 @@ def input_items(
     return items
 
 
+def result_items(messages: list[Json]) -> dict[str, Json]:
+    """Returns the results among the items of a conversation, by the ids of their calls."""
+    return {item["call_id"]: item for item in input_items(messages) if item.get("type") == "function_call_output"}
+
+
 def _plain_items(message: Json, thoughts: list[Json]) -> Iterator[Json]:
     """Converts an answer without a layout.
 

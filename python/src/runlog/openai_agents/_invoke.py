@@ -11,6 +11,7 @@ from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
 from .._attachments import attachments_of
+from .._call_ids import open_call_ids
 from .._conversation import LEFT_OUT, without_untrusted
 from .._events import needs_metadata
 from .._options import check_names, flag_of
@@ -94,13 +95,15 @@ async def invoke(
     approvals = Approvals(run, agent, context, late)
     if state := await approvals.answered():
         later = after_call(messages, approvals.call_id)
-        if any(message["role"] == "assistant" for message in later):  # a run that failed has gone on from this state
+        is_due = approvals.has_approval and approvals.call_id in open_call_ids(messages)
+        if any(message["role"] == "assistant" for message in later) and not is_due:  # a run has gone on from this state
             first, input = _named(agent, last_handoff(later), current_agent(state)), await history()
             late.placed = []
         else:
             copies.adopt(state)
             display.await_results(approvals.open_calls | {call.call_id for call in invocation.calls}, approvals.denied)
-            input, late.waiting = state, [message for message in later if message["role"] != "tool"]
+            input, late.waiting = state, later
+            late.note_results(messages)
             options.pop("context", None)  # the state has it, together with the decisions
 
     guardrails = [] if isinstance(input, RunState) else [*first.input_guardrails, *(config.input_guardrails or ())]

@@ -4,11 +4,11 @@ from typing import Any
 
 from agents import InputGuardrail, InputGuardrailTripwireTriggered, RunContextWrapper
 
-from .._conversation import new_messages
+from .._conversation import NOT_ANSWERED, new_messages
 from .._events import Json
 from .._steps._wait_tasks import take_inbox
 from ._guardrails import durable_guardrails
-from ._history import input_items
+from ._history import input_items, result_items
 from ._invocation import Invocation
 
 
@@ -25,6 +25,11 @@ class LateMessages:
         """Those that have checked the input of the run."""
         self._invocation, self._steer = invocation, steer
         self._known = {message["id"] for message in messages}
+        self._results: dict[str, Json] = {}
+
+    def note_results(self, messages: list[Json]) -> None:
+        """A stored state lacks the results of older calls that were approved after it. The model gets them anyway."""
+        self._results = result_items(messages)
 
     async def into(self, input: list[Any], context: Any) -> list[Any]:
         """Returns the SDK's input with all late messages. It raises if a guardrail rejects new ones."""
@@ -32,13 +37,16 @@ class LateMessages:
         if new:
             last = input[-1] if input else None
             self.placed.append({"items": new, "after": last, "count": input.count(last)})
-        result = list(input)
+        result = [self._with_result(item) for item in input]
         for placed in reversed(sorted(self.placed, key=lambda one: _place_of(one, input))):
             at = _place_of(placed, input)
             result[at:at] = placed["items"]
         if new:
             await self._check(result, context)
         return result
+
+    def _with_result(self, item: Json) -> Json:
+        return self._results.get(item["call_id"], item) if item.get("output") == NOT_ANSWERED else item
 
     async def _check(self, input: list[Any], context: Any) -> None:
         assert self._invocation.display is not None

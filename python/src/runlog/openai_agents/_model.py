@@ -10,11 +10,13 @@ from agents import Model, ModelResponse
 from agents.items import TResponseStreamEvent
 
 from .._attachments import mark_of
+from .._call_ids import as_sent, open_call_ids
 from .._errors import StepFailed
 from .._events import Json
 from .._retry import Backoff
 from .._runtime._calling import in_loop
 from .._step import Step, current_attempt, current_step
+from .._steps._execution import Execution
 from .._steps._function_task import Options, perform
 from ._answer import Answer, name_calls, response_of
 from ._display import Display
@@ -87,6 +89,12 @@ def _members_of(model: Model, request: Request) -> Json:
     }
 
 
+def _taken_ids(execution: Execution) -> set[str]:
+    """Returns the ids of the calls of earlier runs to which this run has given no result either."""
+    still_open = [id for id in open_call_ids(execution.branch["messages"]) if as_sent(id) not in execution.calls]
+    return {*still_open, *map(as_sent, still_open)}
+
+
 class Proxy(Model):
     """Passes all calls on to another model."""
 
@@ -151,7 +159,7 @@ class DurableModel(Proxy):
             value = await first()
         except NotImplementedError:  # the model has only one of the two ways
             value = await second()
-        name_calls(value["output"], attempt.step.key)
+        name_calls(value["output"], attempt.step.key, _taken_ids(self._invocation.execution))
         if order := order_of_results(options.get("input", [])):
             value["results"] = order
         await checked.wait()

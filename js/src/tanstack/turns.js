@@ -1,0 +1,54 @@
+// `chat` expects the answers of a resume to be about the newest turn. In a thread, the interrupts of several turns can be open.
+/** @import { History, Json } from "../types.js" */
+
+/**
+ * withWaitingCallsClosed adds results, only for the prompt, to the turns that still wait for a decision. `chat` would reject
+ * a resume that leaves their calls out.
+ * @param {History} history
+ * @param {Array<{ interruptId: string }>} resume
+ * @returns {History["messages"]}
+ */
+export function withWaitingCallsClosed({ messages, interrupts }, resume) {
+  const askers = interrupts.filter((asked) => resume.some(({ interruptId }) => interruptId === asked.interruptId)).map(({ runId }) => runId);
+  if (askers.length === 0) return messages;
+  const others = interrupts.filter(({ runId, status }) => !askers.includes(runId) && status !== "resolved");
+  const waiting = new Set(others.map(({ interrupt }) => interrupt.toolCallId));
+  const answered = new Set(messages.map(({ toolCallId }) => toolCallId));
+  return messages.flatMap((message) => {
+    /** @type {Json[]} */
+    const open = (message.toolCalls ?? []).filter((/** @type {Json} */ { id, metadata }) => !answered.has(id) && !metadata?.providerExecuted);
+    return open.some(({ id }) => waiting.has(id)) ? [message, ...open.map(missingResult)] : [message];
+  });
+}
+
+/** missingResult returns what `chat` tells a model about the open calls of older turns. @param {Json} call */
+const missingResult = ({ id }) => ({ id: `${id}-result`, role: "tool", toolCallId: id, content: "No result provided", error: "No result provided" });
+
+/**
+ * withResultsInTheirTurns returns a prompt in which each result follows its call, as providers require. `chat` adds the result of
+ * an approved call at the end, also if the conversation has gone on.
+ * @param {Json[]} messages
+ */
+export function withResultsInTheirTurns(messages) {
+  /** @type {Json[][]} */
+  const turns = [];
+  /** @type {Map<string, Json[]>} */
+  const turnOfCall = new Map();
+  for (const message of messages) {
+    let turn = message.role === "tool" ? turnOfCall.get(message.toolCallId) : continuedBy(message, turns.at(-1));
+    if (!turn) turns.push((turn = []));
+    turn.push(message);
+    for (const { id } of message.toolCalls ?? []) turnOfCall.set(id, turn);
+  }
+  return turns.flat();
+}
+
+/**
+ * continuedBy returns a turn if a message is a further segment of its reply.
+ * @param {Json} message
+ * @param {Json[] | undefined} turn
+ */
+function continuedBy({ id }, turn) {
+  const first = turn?.[0].id;
+  return first !== undefined && (id === first || id?.startsWith(`${first}-segment-`)) ? turn : undefined;
+}
