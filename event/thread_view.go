@@ -22,6 +22,8 @@ type ThreadView struct {
 	Interrupts []Interrupt
 	NextCursor string // of older runs; empty on the last page
 	Metadata   json.RawMessage
+	// AsksBeyondCursor says that the last interrupt comes from a run that has ended behind an open one.
+	AsksBeyondCursor bool
 }
 
 // ThreadFilter selects the threads of a list. The zero value selects all.

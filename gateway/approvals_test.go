@@ -139,6 +139,27 @@ func TestOpenTurnCannotReplaceWhatIsApproved(t *testing.T) {
 	}
 }
 
+func TestApprovalOutlastsARepeatedInterrupt(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
+	h.must(200, "POST", "/v1/runs/third/events", turnIn("t", ""))
+	h.must(201, "POST", "/v1/runs", answerIn("t", approved))
+	h.must(200, "POST", "/v1/runs/second/events", askAbout("q", "c"))
+	h.must(422, "POST", "/v1/runs/newer/events", turnIn("t", "", askAbout("q", "d")))
+	h.must(422, "POST", "/v1/runs/third/events", largeRefund)
+}
+
+func TestInterruptBehindAnOpenRunNamesItsOwnCall(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/first/events", turnIn("t", "", largeRefund, callAnswers, turnEnds))
+	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
+	h.must(200, "POST", "/v1/runs/third/events", askRefund("t", ""))
+	h.has(h.get("/v1/threads/t"), "interrupts.0.interrupt.toolCallId", `"c--r3"`)
+}
+
 // overtakenReader calls a function after each review.
 type overtakenReader struct {
 	Reader

@@ -214,6 +214,17 @@ const asking = (questions) => async (/** @type {Context} */ run) => {
 /** @param {Page} page @param {string} id */
 const question = (page, id) => page.locator(`[data-interrupt-id="${id}"]`);
 
+test("an approval does not count for a question that has replaced the shown one", async () => {
+  await ended(await ask("replaced:chat", asking({ same: {} })));
+  const { page } = await visit("/ui/interrupts?prefix=replaced:", await ticket("desk", "create"));
+  await page.route("**/v1/runs", async (route) => {
+    await ended(await ask("replaced:chat", asking({ same: {} })));
+    await route.continue();
+  });
+  await question(page, "same").getByRole("button", { name: "Approve" }).click();
+  await page.getByText("A later turn has replaced this question.").waitFor();
+});
+
 test("the list of questions answers those of a run together, and the thread says who did", async () => {
   const id = await ended(await ask("ask:two", asking({ first: {}, second: {}, late: { expiresAt: "2020-01-01T00:00:00Z" } })));
   const { page, errors } = await visit("/ui/interrupts?prefix=ask:&status=expired", await ticket("desk", "create"));

@@ -17,7 +17,11 @@ func followDecisions(ctx context.Context, run event.Run) error {
 	}
 	open := openCalls(history.Messages)
 	for _, q := range history.Interrupts {
-		c, isOpen := open[q.InterruptID] // a question has the id of its call
+		var asked steps.Question
+		if err := json.Unmarshal(q.Interrupt, &asked); err != nil {
+			return err
+		}
+		c, isOpen := open[asked.ToolCallID]
 		if !isOpen || q.ByRunID != run.RunID {
 			continue
 		}

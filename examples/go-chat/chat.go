@@ -46,7 +46,7 @@ func chat(ctx context.Context, run event.Run, m model) error {
 		if err != nil || len(a.Calls) == 0 {
 			return err
 		}
-		results, err := runOrAsk(ctx, m, a.Calls)
+		results, err := runOrAsk(ctx, run, m, a.Calls)
 		if err != nil || len(results) < len(a.Calls) {
 			return err // after a question, the next run continues
 		}
@@ -56,10 +56,11 @@ func chat(ctx context.Context, run event.Run, m model) error {
 }
 
 // runOrAsk returns the results of the calls that need no approval.
-func runOrAsk(ctx context.Context, m model, calls []call) (results []json.RawMessage, _ error) {
+func runOrAsk(ctx context.Context, run event.Run, m model, calls []call) (results []json.RawMessage, _ error) {
 	for _, c := range calls {
 		if toolOf(c).needsApproval {
-			q := steps.Question{ID: c.ID, ToolCallID: c.ID, Message: c.Name + " " + c.Arguments, Expects: "approval"}
+			id := string(run.RunID) + "/" + c.ID // some providers repeat the ids of calls
+			q := steps.Question{ID: id, ToolCallID: c.ID, Message: c.Name + " " + c.Arguments, Expects: "approval"}
 			if err := steps.Interrupt(ctx, q); err != nil {
 				return nil, err
 			}

@@ -51,7 +51,10 @@ func readInput(questions []event.Interrupt, lines *bufio.Scanner, out io.Writer)
 		if !lines.Scan() {
 			return nil, lines.Err()
 		}
-		resume = append(resume, object{"interruptId": q.InterruptID, "status": "resolved", "payload": object{"approved": lines.Text() == "y"}})
+		resume = append(resume, object{
+			"interruptId": q.InterruptID, "status": "resolved", "payload": object{"approved": lines.Text() == "y"},
+			"metadata": object{event.AskedByKey: q.RunID},
+		})
 	}
 	if resume != nil {
 		return json.Marshal(object{"resume": resume})

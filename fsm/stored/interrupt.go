@@ -27,8 +27,10 @@ type Interrupt struct {
 	AnswerAt event.Offset
 	// Stays says that the run with the answer did not succeed, and that its cleanup keeps the question from opening again.
 	Stays bool
-	// Permitted says that the newest answer lets the host act, and Pinned that it names the run that asked.
-	Permitted, Pinned bool
+	// ApprovedBy is the newest run whose answer to this id lets its host act. It stays if the id is asked again.
+	ApprovedBy StreamID
+	// Pinned says that this answer names the run that asked.
+	Pinned bool
 }
 
 const (
@@ -36,7 +38,7 @@ const (
 	interruptVersionTerms    = 2 // of an interrupt with terms: only clusters of event.LevelRetries have it
 	interruptVersionStays    = 3 // of an interrupt whose answer stays: only clusters of event.LevelEndings have it
 	interruptVersionApproval = 4 // of an interrupt that expects an approval: only clusters of event.LevelLifetimes have it
-	interruptVersionCall     = 5 // of an interrupt with a call or a decision: only clusters of event.LevelConversations have it
+	interruptVersionCall     = 5 // of an interrupt with a call or an approval: only clusters of event.LevelConversations have it
 )
 
 var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.InterruptResolved, event.InterruptCancelled}
@@ -46,7 +48,7 @@ func (i *Interrupt) Encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(i.ID)+len(i.Asked)+len(i.Answerer))}}
 	version := byte(interruptVersion)
 	switch {
-	case i.Call != "" || i.Permitted || i.Pinned:
+	case i.Call != "" || i.ApprovedBy != StreamID{} || i.Pinned:
 		version = interruptVersionCall
 	case i.Terms.ExpectsApproval:
 		version = interruptVersionApproval
@@ -65,8 +67,8 @@ func (i *Interrupt) Encode() []byte {
 	if version == interruptVersionCall {
 		e.Flag(i.Terms.ExpectsApproval)
 		e.Text(i.Call)
-		e.Flag(i.Permitted)
 		e.Flag(i.Pinned)
+		e.Raw(i.ApprovedBy[:])
 	}
 	e.Text(i.ID)
 	e.Text(string(i.Asked))
@@ -93,7 +95,8 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 	case interruptVersionCall:
 		i.Terms = event.Terms{ExpiresAt: event.Time(d.Varint()), NeedsWrite: d.Flag()}
 		i.Stays, i.Terms.ExpectsApproval = d.Flag(), d.Flag()
-		i.Call, i.Permitted, i.Pinned = d.Text(), d.Flag(), d.Flag()
+		i.Call, i.Pinned = d.Text(), d.Flag()
+		copy(i.ApprovedBy[:], d.Take(16))
 	default:
 		return nil, unknownVersion("an interrupt", v, interruptVersionCall)
 	}

@@ -191,7 +191,9 @@ func (api *API) getThread(c *gin.Context) error {
 		if t.ActiveRun != nil {
 			api.Leases.Show(t.ActiveRun)
 		}
-		projection.NameInterrupts(t.transcript, t.Interrupts)
+		if err := api.history().nameInterrupts(c.Request.Context(), t, sel.Head); err != nil {
+			return nil, err
+		}
 		for i := range t.Queued {
 			t.Queued[i].Messages = mark.Apply(t.Queued[i].Messages)
 		}

@@ -49,6 +49,23 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 	return t, response.ErrUnavailable
 }
 
+// nameInterrupts gives the calls of the interrupts their ids in the thread's transcript. With the id as it was sent, a host
+// could find an older call.
+func (r history) nameInterrupts(ctx context.Context, t *threadRead, head event.RunID) (err error) {
+	transcript := t.transcript
+	if t.AsksBeyondCursor && head == "" {
+		asker := t.Interrupts[len(t.Interrupts)-1].RunID
+		transcript, _, err = r.runs.Fold(ctx, asker, projection.KindTranscript, nil, event.ScopeThread)
+	}
+	if movedOn(err) {
+		return response.ErrUnavailable
+	}
+	if err == nil {
+		projection.NameInterrupts(transcript, t.Interrupts)
+	}
+	return err
+}
+
 // exported returns the transcript for an export. Without a head, this is the newest branch, so that the export has no answers
 // that the user has replaced.
 func (r history) exported(ctx context.Context, t *threadRead, head event.RunID) (projection.Fold, error) {

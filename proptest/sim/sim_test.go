@@ -108,6 +108,8 @@ func report(t *testing.T, h *history) {
 		test = "SimulationOfJobs"
 	} else if h.deletes {
 		test = "SimulationOfDeletions"
+	} else if h.refunds {
+		test = "SimulationOfApprovals"
 	}
 	fmt.Fprintf(&text, "    go test ./proptest/sim -run '%s$' -first %d -seeds 1 -count 20 -failfast", test, h.seed)
 	for _, f := range without {
@@ -135,6 +137,7 @@ type setting struct {
 	crashLoop                                 bool              // each host of the storm is killed soon
 	agents                                    []event.AgentName // each host serves all of them
 	deletes                                   bool              // a user deletes a chat
+	refunds                                   bool              // customers ask for refunds, and no program runs
 
 	// Only the simulation of jobs has the following.
 	queue  bool
@@ -215,7 +218,10 @@ func start(t *testing.T, set setting) *simulation {
 	s := newSimulation(t, newHistory(set))
 	s.database = newDatabase(s.seed)
 	g := s.generator()
-	if s.plan(g); s.queue {
+	if !s.refunds {
+		s.plan(g)
+	}
+	if s.queue {
 		s.planJobs(g)
 	}
 	s.startCluster()
@@ -232,6 +238,10 @@ func (s *simulation) connectUsers() {
 
 // run returns when all users are done and all runs have ended, or when that takes too long.
 func (s *simulation) run() {
+	if s.refunds {
+		s.runRefunds()
+		return
+	}
 	if s.retention {
 		s.limitRuns()
 	}

@@ -18,6 +18,10 @@ func TestAllSituationsOfDeletionsOccur(t *testing.T) {
 	playUntilAllOccur(t, 5, newSettingOfDeletions, situationsOfDeletions())
 }
 
+func TestAllSituationsOfApprovalsOccur(t *testing.T) {
+	playUntilAllOccur(t, 5, newSettingOfApprovals, situationsOfApprovals())
+}
+
 func playUntilAllOccur(t *testing.T, least uint64, settingOf func(uint64) setting, wanted []situation) {
 	const first, most = 100, 1000
 	seen := tally{wanted: wanted}

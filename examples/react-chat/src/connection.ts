@@ -25,7 +25,8 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
       const said = all.slice(all.findLastIndex(({ role }) => role !== "user") + 1).filter((message) => message === all.at(-1) || !refused.has(message.id));
       const parentRunId = run.parentRunId && (await idOf(run.parentRunId));
       const onBusy = parentRunId || resume?.length ? "reject" : "enqueue"; // a new message follows the run before it
-      asked.set(runId, log.ask({ threadId, runId, parentRunId, messages: said, resume }, { key: runId, threadId, parentRunId, onBusy }));
+      const answers = resume?.map((answer) => ({ ...answer, metadata: { ...answer.metadata, "runlog.askedBy": parentRunId } }));
+      asked.set(runId, log.ask({ threadId, runId, parentRunId, messages: said, resume: answers }, { key: runId, threadId, parentRunId, onBusy }));
       const given = await idOf(runId).catch((error) => {
         if (error.code === "too_large" && said.length > 0) refused.add(said[said.length - 1].id);
         throw error;
@@ -42,7 +43,8 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
     /** Loads the conversation, the answer in progress, and the questions that wait for the user. */
     async hydrate(threadId) {
       const { messages, activeRun, interrupts } = await log.thread(threadId);
-      const pending = interrupts.filter(({ status }) => status === "pending");
+      const open = interrupts.filter(({ status }) => status === "pending");
+      const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId); // TanStack AI answers the interrupts of one run
       return {
         messages: modelMessagesToUIMessages(convertMessagesToModelMessages(toChatMessages(messages))),
         activeRun,

@@ -139,11 +139,11 @@ func listedInterrupt(ctx context.Context, s *state.State, asker *stored.Run, i *
 }
 
 // viewInterrupts returns the interrupts that the runs of the chain asked, in the order in which they were asked. If
-// chain is nil, it returns all.
-func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.StreamID]bool) ([]event.Interrupt, error) {
+// chain is nil, it returns all. beyondCursor is [event.ThreadView.AsksBeyondCursor].
+func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.StreamID]bool) (_ []event.Interrupt, beyondCursor bool, err error) {
 	all, err := t.AllInterrupts()
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	list := make([]*stored.Interrupt, 0, len(all))
 	for _, i := range all {
@@ -157,10 +157,11 @@ func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.Stre
 	views := make([]event.Interrupt, len(list))
 	for n, i := range list {
 		if err := t.viewInterrupt(ctx, i, &views[n]); err != nil {
-			return nil, err
+			return nil, false, err
 		}
+		beyondCursor = len(t.open) > 0 && slices.Compare(t.open[0].SID[:], i.AskedBy[:]) < 0
 	}
-	return views, nil
+	return views, beyondCursor, nil
 }
 
 // viewInterrupt reads the question and the answer from their events.

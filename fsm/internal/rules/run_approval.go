@@ -9,13 +9,13 @@ import (
 )
 
 // An approval covers only the call that the approver saw. An [event.Review] covers the runs that have ended. These rules cover
-// the open runs between the interrupt and its answer, whose events still become part of the answer's history.
+// the open runs before the answer, whose events still become part of the answer's history.
 
 // threadInterrupts has the interrupts of a thread by the hash of their ids.
 type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
 
 // checkApprovals refuses events that would let an answer count for something else. checkAnswers has accepted them. Below
-// [event.LevelConversations], it refuses nothing: no event has a review, and no interrupt has a call or a decision.
+// [event.LevelConversations], it refuses nothing: no event has a review, and no interrupt has a call or an approval.
 func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	for n := range events {
 		if d := events[n].Header.Dialogue; d != nil && len(d.Answers) > 0 {
@@ -24,7 +24,7 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 			}
 		}
 	}
-	if r.Ordinal == 0 || !slices.ContainsFunc(events, func(e event.Event) bool { return startsCall(&e) || e.Header.Dialogue != nil }) {
+	if !slices.ContainsFunc(events, func(e event.Event) bool { return startsCall(&e) || e.Header.Dialogue != nil }) {
 		return nil, nil
 	}
 	return checkAnswersBehind(tx, r, events)
@@ -55,7 +55,7 @@ func checkReview(tx *transaction, r *stored.Run, started *event.Event) (event.Re
 			continue
 		}
 		for _, other := range open {
-			if !between(i.AskedBy, other.SID, r.SID) || other.Queued() || hasApproval(all, other.SID, i.Call) {
+			if !createdBefore(other.SID, r.SID) || other.Queued() || hasApproval(all, other.SID, i.Call) {
 				continue
 			}
 			switch has, err := hasCall(tx, other.SID, i.Call); {
@@ -69,10 +69,10 @@ func checkReview(tx *transaction, r *stored.Run, started *event.Event) (event.Re
 	return nil, nil
 }
 
-// checkAnswersBehind refuses events that replace a call or an interrupt for which a newer open run has the answer.
+// checkAnswersBehind refuses events that replace a call or an interrupt whose approval is behind an open run.
 func checkAnswersBehind(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	open := tx.state.OpenRuns.InThread(r.Thread)
-	if len(open) == 0 || open[len(open)-1].SID == r.SID {
+	if len(open) < 2 {
 		return nil, nil
 	}
 	t, err := tx.state.FindThread(r.Thread)
@@ -85,13 +85,13 @@ func checkAnswersBehind(tx *transaction, r *stored.Run, events []event.Event) (e
 	}
 	for _, id := range stored.SortedKeys(all) {
 		i := all[id]
-		isAnswerer := func(o *stored.OpenRun) bool { return o.SID == i.Answered }
-		if !i.Permitted || !between(i.AskedBy, r.SID, i.Answered) || !slices.ContainsFunc(open, isAnswerer) || hasApproval(all, r.SID, i.Call) {
+		isAnswerer := func(o *stored.OpenRun) bool { return o.SID == i.ApprovedBy }
+		if !slices.ContainsFunc(open[1:], isAnswerer) || hasApproval(all, r.SID, i.Call) {
 			continue
 		}
 		if n := slices.IndexFunc(events, func(e event.Event) bool { return displaces(r, &e, i) }); n >= 0 {
-			const reason = "run %s has the answer to interrupt %q, so a new call or interrupt needs another id"
-			return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, i.Answerer, i.ID)}, nil
+			const reason = "another open run has the answer to interrupt %q, so a new call or interrupt needs another id"
+			return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, i.ID)}, nil
 		}
 	}
 	return nil, nil
@@ -101,7 +101,7 @@ func checkAnswersBehind(tx *transaction, r *stored.Run, events []event.Event) (e
 // has answers to some interrupts may repeat the others.
 func displaces(r *stored.Run, e *event.Event, i *stored.Interrupt) bool {
 	if startsCall(e) {
-		return slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID)
+		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID)
 	}
 	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Asked, i.ID) {
 		return false
@@ -112,15 +112,12 @@ func displaces(r *stored.Run, e *event.Event, i *stored.Interrupt) bool {
 	return event.AskedCalls(e.Raw)[i.ID] != i.Call
 }
 
-// between reports whether three runs were created in this order.
-func between(older, run, newer stored.StreamID) bool {
-	return slices.Compare(older[:], run[:]) < 0 && slices.Compare(run[:], newer[:]) < 0
-}
+func createdBefore(a, b stored.StreamID) bool { return slices.Compare(a[:], b[:]) < 0 }
 
 // hasApproval reports whether a run has an approval of its own for a call. It may then repeat the call.
 func hasApproval(all threadInterrupts, run stored.StreamID, call string) bool {
 	for _, i := range all { // in any order
-		if i.Answered == run && i.Permitted && i.Call == call {
+		if i.ApprovedBy == run && i.Call == call {
 			return true
 		}
 	}

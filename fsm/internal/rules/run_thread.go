@@ -191,7 +191,9 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 				continue
 			}
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
-			i.Permitted, i.Pinned = decisions[i.ID].Permits, decisions[i.ID].AskedBy != ""
+			if decision := decisions[i.ID]; decision.Permits {
+				i.ApprovedBy, i.Pinned = r.SID, decision.AskedBy != ""
+			}
 			if answer.Cancelled {
 				i.Status = event.InterruptCancelled
 			}
@@ -205,11 +207,15 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 			terms = event.AskedTerms(events[n].Raw)
 		}
 		for index, id := range d.Asked {
-			if err := repeatQuestion(tx, r, all[stored.FingerprintOf(id)]); err != nil {
+			replaced := all[stored.FingerprintOf(id)]
+			if err := repeatQuestion(tx, r, replaced); err != nil {
 				return err
 			}
 			i := stored.Interrupt{ID: id, Terms: terms[id], Call: calls[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
 			i.Terms.ExpectsApproval = i.Terms.ExpectsApproval && tx.level >= event.LevelLifetimes
+			if replaced != nil {
+				i.ApprovedBy, i.Pinned = replaced.ApprovedBy, replaced.Pinned
+			}
 			setInterrupt(tx, t, r.Thread, all, i)
 		}
 	}

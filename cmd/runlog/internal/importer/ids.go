@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
@@ -119,4 +120,16 @@ func withoutAnswers(raw []byte) []byte {
 		}
 	}
 	return raw
+}
+
+// withoutAskers returns an event whose answers have [event.AskedByKey] under another name. The run that asked can have got
+// another id.
+func withoutAskers(raw []byte) []byte {
+	resume := member(member(raw, "input"), "resume")
+	if resume == nil {
+		return raw
+	}
+	at := scan.Offset(raw, resume)
+	renamed := bytes.ReplaceAll(resume, []byte(`"`+event.AskedByKey+`"`), []byte(`"runlog.recordedAskedBy"`))
+	return slices.Concat(raw[:at], renamed, raw[at+len(resume):])
 }

@@ -309,3 +309,14 @@ func TestInterruptFinishesTheRun(t *testing.T) {
 		s.load("", s.long(), "0 long t []", "2 next t []")
 	})
 }
+
+func TestAnswerCountsIfItsAskerGetsAnotherID(t *testing.T) {
+	staged(t, func(s *stage) {
+		const asks = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"i","reason":"r"}]}}`
+		const answer = `,"input":{"resume":[{"interruptId":"i","status":"resolved","metadata":{"runlog.askedBy":"asks"}}]}`
+		must(s.try(s.Context(), "copy-", s.file("f", started("asks", ""), asks, started("answers", answer), finished)))
+		if got := s.event("copy-answers", 0); !strings.Contains(got, `"resume":`) || !strings.Contains(got, `"runlog.recordedAskedBy":"asks"`) {
+			s.Error(got)
+		}
+	})
+}

@@ -120,7 +120,8 @@ func (l *load) append(ctx context.Context, run event.Run, events []event.Event) 
 		switch {
 		case err == nil:
 			at, l.result.Added = done.Tail, l.result.Added+len(batch)
-		case errors.As(err, &question) && dropAnswers(batch):
+		case errors.As(err, &question) && question.Status == event.InterruptReplaced && changeStart(batch, withoutAskers):
+		case errors.As(err, &question) && changeStart(batch, withoutAnswers):
 			l.note("it answers interrupt %q, which is not pending: input.resume was stored as input.recordedResume", question.InterruptID)
 		case errors.As(err, &invalid) && invalid.Index < len(batch):
 			return &eventfile.LineError{Line: l.rec.events[int(at)+invalid.Index].Line, Err: errors.New(invalid.Reason)}
@@ -142,11 +143,11 @@ func nextBatch(events []event.Event) []event.Event {
 	return events[:n]
 }
 
-// dropAnswers applies [withoutAnswers] to a batch, and reports whether that has changed it.
-func dropAnswers(batch []event.Event) (changed bool) {
+// changeStart applies change to the RUN_STARTED of a batch, and reports whether that has changed it.
+func changeStart(batch []event.Event, change func(raw []byte) []byte) (changed bool) {
 	for i, e := range batch {
 		if e.Header.Type == event.TypeRunStarted {
-			batch[i].Raw = withoutAnswers(e.Raw)
+			batch[i].Raw = change(e.Raw)
 			changed = changed || !bytes.Equal(batch[i].Raw, e.Raw)
 		}
 	}

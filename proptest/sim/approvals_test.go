@@ -1,0 +1,175 @@
+package sim
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/steps"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// TestSimulationOfApprovals lets customers ask for several refunds before staff decide. The agent repeats its ids, and pays what
+// the transcript says. Hosts and nodes have their usual faults.
+func TestSimulationOfApprovals(t *testing.T) {
+	playAll(t, seeds(5, 1000), newSettingOfApprovals, situationsOfApprovals())
+}
+
+const lawOfApprovals = "an approval pays the call that staff saw"
+
+func newSettingOfApprovals(seed uint64) setting {
+	s := newSetting(seed)
+	s.refunds, s.retention = true, false
+	return s
+}
+
+func situationsOfApprovals() (all []situation) {
+	for name, text := range map[string]string{
+		"a refund is paid":                     "pays",
+		"the older of two interrupts is taken": "an older interrupt: accepted",
+		"a call is replaced":                   "tool call again",
+		"an interrupt is replaced":             event.AskedByKey,
+		"an open turn meets an approval":       "needs another id",
+	} {
+		all = append(all, situation{name, func(h *history) bool {
+			return slices.ContainsFunc(h.lines, func(l line) bool { return strings.Contains(l.text, text) })
+		}})
+	}
+	return all
+}
+
+// refundInput is a customer's request with the ids that the agent will use, or an approval with the arguments that staff saw.
+type refundInput struct {
+	Euros       int              `json:"euros,omitempty"`
+	CallID      string           `json:"callId,omitempty"`
+	InterruptID string           `json:"interruptId,omitempty"`
+	Resume      []map[string]any `json:"resume,omitempty"`
+	Seen        string           `json:"seen,omitempty"`
+}
+
+func (s *simulation) runRefunds() {
+	s.startHosts("host")
+	for n := range 3 {
+		thread := event.ThreadID(fmt.Sprint("chat", n+1))
+		s.act(func() { s.requestRefunds(thread) })
+		s.act(func() { s.approveRefunds(thread) })
+	}
+	s.disturbNodes()
+	for s.busy.Load() > 0 && s.rest(time.Second) {
+	}
+	if s.nodes > 1 {
+		s.cluster.RequireSameState()
+	}
+}
+
+func (s *simulation) requestRefunds(thread event.ThreadID) {
+	d := roll(s.seed, "customer", thread)
+	for euros := 1; euros <= 6 && s.rest(d.upTo(stormTime/4)); euros++ {
+		in := refundInput{Euros: euros, CallID: pick(d, "call", fmt.Sprint("call", euros)), InterruptID: pick(d, "ok", fmt.Sprint("ok", euros))}
+		s.note(thread, fmt.Sprintf("the customer asks for %+v", in), nil)
+		s.expect(thread, s.sendRefundInput(d, thread, in))
+	}
+}
+
+func (s *simulation) approveRefunds(thread event.ThreadID) {
+	d := roll(s.seed, "staff", thread)
+	for time.Since(s.began) < 2*stormTime && s.rest(d.upTo(2*time.Second)) {
+		var listed []event.ListedInterrupt
+		for i, err := range s.client.Interrupts(s.ctx, event.InterruptQuery{ThreadID: thread}) {
+			if s.expect(thread, err); err == nil {
+				listed = append(listed, i)
+			}
+		}
+		if len(listed) == 0 || !s.rest(d.upTo(2*time.Second)) {
+			continue
+		}
+		i, age := pick(d, listed...), "an older"
+		if i.RunID == listed[0].RunID {
+			age = "the newest"
+		}
+		err := s.sendRefundInput(d, thread, refundInput{InterruptID: i.InterruptID, Seen: i.ToolCall.Arguments, Resume: []map[string]any{{
+			"interruptId": i.InterruptID, "status": "resolved", "payload": true, "metadata": map[string]any{event.AskedByKey: i.RunID},
+		}}})
+		s.note(thread, fmt.Sprintf("staff approve %s of %s interrupt: %s", i.ToolCall.Arguments, age, verdict(err)), nil)
+		s.expect(thread, err, event.ErrInterruptNotPending)
+	}
+}
+
+// sendRefundInput creates a run, which must end.
+func (s *simulation) sendRefundInput(d dice, thread event.ThreadID, in refundInput) error {
+	n := client.NewRun{RunID: event.RunID(fmt.Sprint("run", s.words.Add(1))), ThreadID: thread, OnBusy: pick(d, "enqueue", ""), KeepWaiting: true}
+	n.Input, _ = json.Marshal(in) // it is plain data
+	if _, err := s.client.CreateRun(s.ctx, n); err != nil {
+		return err
+	}
+	s.act(func() {
+		for time.Since(s.began) < stormTime+patience && s.rest(time.Second) {
+			if r, err := s.client.Run(s.ctx, n.RunID, latest); err == nil && r.Ended {
+				return
+			}
+		}
+		s.locked(func() { s.breaks("every run ends", thread, "%s is open", n.RunID) })
+	})
+	return nil
+}
+
+// refundAgent is the agent of all hosts in this simulation.
+func (s *simulation) refundAgent(ctx context.Context, r event.Run) (err error) {
+	defer func() { s.note(r.ThreadID, fmt.Sprintf("the agent leaves %s: %v", r.RunID, err), nil) }()
+	conversation, err := steps.History(ctx)
+	if err != nil {
+		return err
+	}
+	var in refundInput
+	if err := json.Unmarshal(conversation.Input, &in); err != nil {
+		return err
+	}
+	if in.Resume != nil {
+		return s.payRefund(ctx, r, in, conversation.Messages, conversation.Interrupts)
+	}
+	_, err = steps.Do(ctx, "model", func(ctx context.Context, step *steps.Step) (bool, error) {
+		step.ToolCall(in.CallID, "refund", map[string]int{"euros": in.Euros})
+		return true, sleep.For(ctx, roll(s.seed, "model", r.ThreadID, in.Euros).upTo(time.Second))
+	})
+	if err != nil {
+		return err
+	}
+	return steps.Interrupt(ctx, steps.Question{ID: in.InterruptID, ToolCallID: in.CallID})
+}
+
+func (s *simulation) payRefund(ctx context.Context, r event.Run, in refundInput, messages []client.Message, interrupts []event.Interrupt) error {
+	at := slices.IndexFunc(interrupts, func(i event.Interrupt) bool { return i.InterruptID == in.InterruptID })
+	if at < 0 {
+		return errors.New("a newer turn has taken the id of the interrupt")
+	}
+	var asked steps.Question
+	if err := json.Unmarshal(interrupts[at].Interrupt, &asked); err != nil {
+		return err
+	}
+	arguments := make(map[string]string)
+	for _, m := range messages {
+		for _, call := range m.ToolCalls {
+			arguments[call.ID] = call.Function.Arguments
+		}
+	}
+	due, found := arguments[asked.ToolCallID]
+	if !found {
+		return errors.New("the history lacks the call")
+	}
+	_, err := steps.Tool(ctx, asked.ToolCallID, func(context.Context, *steps.Step) (string, error) {
+		s.note(r.ThreadID, fmt.Sprintf("%s pays %s", r.RunID, due), func(moment) {
+			if due != in.Seen {
+				s.breaks(lawOfApprovals, r.ThreadID, "%s pays %s, but staff saw %s", r.RunID, due, in.Seen)
+			}
+		})
+		return "paid", nil
+	})
+	return err
+}
