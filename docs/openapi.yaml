@@ -3301,7 +3301,9 @@ components:
         has producerEpoch, currentProducerEpoch. producer_conflict has seq. too_many_producers has limit. invalid_event
         has index, reason. run_exists has run. thread_busy has activeRunId. queue_full has limit. not_ready has wait,
         agent, retryOf. not_retryable has reason, step, childRunId. diverged has offset, stored, replayed, field, hint for common mistakes. lease_held has holder,
-        expiresInMs if known. interrupt_not_pending has interruptId, interruptStatus, byRunId. too_large has what,
+        expiresInMs if known. interrupt_not_pending has interruptId, interruptStatus, byRunId, toolCallId. Its interruptStatus is replaced
+        if a later run has used the id of the call again, or if runlog.askedBy in the metadata of the answer names another run than
+        the one that asked last. too_large has what,
         limit. offset_out_of_range has offset, tail; of a thread after, cursor. stream_exists has what. stream_closed
         has tail. content_type_conflict has contentType. stream_seq_conflict has lastSeq. producer_reset has
         producerEpoch. fork_source has gone. fork_offset has tail. wake_fenced has generation. wake_claimed has holder,

@@ -1,6 +1,7 @@
 package threads
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -191,9 +192,7 @@ func (api *API) getThread(c *gin.Context) error {
 		if t.ActiveRun != nil {
 			api.Leases.Show(t.ActiveRun)
 		}
-		if err := api.history().nameInterrupts(c.Request.Context(), t, sel.Head); err != nil {
-			return nil, err
-		}
+		projection.NameInterrupts(cmp.Or(t.withAskers, t.transcript), t.Interrupts)
 		for i := range t.Queued {
 			t.Queued[i].Messages = mark.Apply(t.Queued[i].Messages)
 		}

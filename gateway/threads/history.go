@@ -15,6 +15,7 @@ type threadRead struct {
 	transcript projection.Fold // shared: it must not be changed
 	release    func()          // must be called when the transcript was read
 	missing    event.RunID     // the run at which the requested chain of parents stopped early
+	withAskers projection.Fold // a longer transcript, if transcript lacks the calls of some interrupts
 }
 
 // maxThreadReads is how often a read of a thread is repeated because the thread changed meanwhile.
@@ -40,7 +41,7 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 		if q.Head != "" {
 			same, err = r.foldChain(ctx, &t, q.Head)
 		} else {
-			t.transcript, t.release, err = r.threads.ThreadTranscript(ctx, id, t.Cursor)
+			err = r.foldThread(ctx, &t)
 		}
 		if same && err == nil || err != nil && !movedOn(err) {
 			return t, err
@@ -49,20 +50,15 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 	return t, response.ErrUnavailable
 }
 
-// nameInterrupts gives the calls of the interrupts their ids in the thread's transcript. With the id as it was sent, a host
-// could find an older call.
-func (r history) nameInterrupts(ctx context.Context, t *threadRead, head event.RunID) (err error) {
-	transcript := t.transcript
-	if t.AsksBeyondCursor && head == "" {
+// foldThread reads the transcripts of a view without a head.
+func (r history) foldThread(ctx context.Context, t *threadRead) (err error) {
+	if t.withAskers = nil; t.AsksBeyondCursor {
 		asker := t.Interrupts[len(t.Interrupts)-1].RunID
-		transcript, _, err = r.runs.Fold(ctx, asker, projection.KindTranscript, nil, event.ScopeThread)
+		if t.withAskers, _, err = r.runs.Fold(ctx, asker, projection.KindTranscript, nil, event.ScopeThread); err != nil {
+			return err
+		}
 	}
-	if movedOn(err) {
-		return response.ErrUnavailable
-	}
-	if err == nil {
-		projection.NameInterrupts(transcript, t.Interrupts)
-	}
+	t.transcript, t.release, err = r.threads.ThreadTranscript(ctx, t.ThreadID, t.Cursor)
 	return err
 }
 
