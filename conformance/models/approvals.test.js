@@ -225,3 +225,26 @@ it("an approval survives each crash, and a framework goes on after it", async ()
   }, { input: question(), answer: () => true, timeoutMs: 150_000 });
   assert.deepEqual([...texts], ["It is paid 5"]);
 });
+
+for (const { ids, approves } of JSON.parse(readFileSync(new URL("../two-interrupts.json", import.meta.url), "utf8"))) {
+  it(`with ${ids} ids in two turns, the approvals of ${approves.join(" and ")} each pay that amount`, async () => {
+    const threadId = crypto.randomUUID(), paid = [];
+    const charge = durableTool("charge", ({ euros }) => (paid.push(euros), "paid"));
+    for (const euros of [10, 900]) {
+      const { url } = mock.script({ turns: [{ calls: [{ id: ids === "repeated" ? "call-1" : `call-${euros}`, name: "charge", args: { euros } }] }] });
+      await play(async (run) => {
+        const [{ tool_calls: calls }] = await apis.openai.ask({ url, fetch: fetchFor(run) }, true, [apis.openai.question("Pay.")]);
+        run.interrupt(String(euros), { toolCallId: calls[0].id });
+      }, { threadId, input: question() });
+    }
+    for (const euros of approves) {
+      const { error } = await play(async (run) => {
+        const { messages, interrupts } = await run.history();
+        const { toolCallId } = interrupts.find(({ byRunId }) => byRunId === run.runId).interrupt;
+        const call = messages.flatMap(({ toolCalls }) => toolCalls ?? []).find(({ id }) => id === toolCallId);
+        await charge(JSON.parse(call.function.arguments), { toolCallId });
+      }, { threadId, input: answers({ [euros]: true }) });
+      assert.deepEqual([error, paid.splice(0)], [undefined, [euros]]);
+    }
+  });
+}

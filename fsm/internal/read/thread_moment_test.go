@@ -33,7 +33,7 @@ func TestThreadDeletedWhileRead(t *testing.T) {
 	for c.Step(c.SweepDoomed) {
 		s.RenewView()
 	}
-	all, err := read.ViewInterrupts(thread, t.Context(), nil)
+	all, _, err := read.ViewInterrupts(thread, t.Context(), nil)
 	if err != nil || len(all) != 1 || len(all[0].Interrupt) == 0 {
 		t.Errorf("interrupts %+v, %v", all, err)
 	}

@@ -14,7 +14,7 @@ from test_originals import ask, question_for
 import ledger
 import runlog
 from runlog.models import durable_tool, history_for, tool_key
-from stage import ANSWERS, Stage, answer
+from stage import ANSWERS, TWO_INTERRUPTS, Stage, answer
 
 
 @durable_tool
@@ -297,3 +297,18 @@ async def test_an_older_host_has_missed_a_refusal(stage: Stage, providers: Provi
     await stage.release_at(older, run_id := await stage.ask(answer({"id": "a"}, {"approved": 0})), point)
     assert wanted in (await stage.take(agent, run_id)).result
     assert ledger.entries() == [point]
+
+
+@pytest.mark.parametrize("row", TWO_INTERRUPTS, ids=str)
+async def test_the_interrupts_of_two_turns(stage: Stage, providers: Providers, row: dict[str, Any]) -> None:
+    async def asks(run: runlog.Run) -> None:
+        euros = int(run.messages[-1]["content"])
+        id = "call-1" if row["ids"] == "repeated" else f"call-{euros}"
+        await asking(providers, {id: euros}, [])(run)
+        [made] = (await stage.messages("assistant"))[-1]["toolCalls"]
+        run.interrupt(str(euros), tool_call_id=made["id"])
+
+    approvals = await stage.ask_twice(asks)
+    for euros in row["approves"]:
+        await stage.turn(lambda run: charge(int(run.input["resume"][0]["interruptId"])), approvals[euros])
+    assert (await stage.amounts(), await stage.contents("tool")) == ([10, 900], ["paid 10", "paid 900"])
