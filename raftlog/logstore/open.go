@@ -91,6 +91,7 @@ type closableLog interface {
 	raft.LogStore
 	io.Closer
 	renew() (finish func() error, err error) // see [Log.Renew]
+	files() []string                         // the paths that the next start needs
 }
 
 func openLog(dir, kind string, logger *slog.Logger) (closableLog, error) {
@@ -111,16 +112,17 @@ func openWAL(path string, segmentBytes int, logger *slog.Logger) (*walLog, error
 	}
 	// If the WAL cannot be opened, it does not close its meta store. Then the directory would stay locked.
 	meta, seal := &metadb.BoltMetaDB{}, new(atomic.Bool)
+	segments := &usedSegments{VFS: segmentFS{walfs.New()}, used: map[string]struct{}{}}
 	var w *wal.WAL
 	err := finishRotation(path, meta, logger)
 	if err == nil {
 		w, err = wal.Open(path, wal.WithLogger(telemetry.Logger(logger).Named("wal")), wal.WithMetaStore(meta),
-			wal.WithSegmentFiler(sealingFiler{segment.NewFiler(path, segmentFS{walfs.New()}), seal}), wal.WithSegmentSize(segmentBytes))
+			wal.WithSegmentFiler(sealingFiler{segment.NewFiler(path, segments), seal}), wal.WithSegmentSize(segmentBytes))
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open log %s: %w", path, err), meta.Close())
 	}
-	return &walLog{w, meta, path, seal}, nil
+	return &walLog{w, meta, path, seal, segments}, nil
 }
 
 // checkSegments returns an error if the file that lists the segments is missing. Otherwise the WAL would delete them.
@@ -138,9 +140,10 @@ func checkSegments(path string) error {
 
 type walLog struct {
 	*wal.WAL
-	meta *metadb.BoltMetaDB
-	dir  string
-	seal *atomic.Bool // see [sealingFiler]
+	meta     *metadb.BoltMetaDB
+	dir      string
+	seal     *atomic.Bool // see [sealingFiler]
+	segments *usedSegments
 }
 
 // Close closes the segments, then the meta store.

@@ -1,0 +1,46 @@
+package logstore
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io"
+
+	"github.com/hashicorp/raft"
+)
+
+// The file of the log's mark has a second record: index and term of a committed entry, and their CRC-32C. Raft forgets
+// what is committed when its process ends. Like the mark, the record is not synced, so it can be too old after a power
+// failure. Older versions ignore it.
+const (
+	committedAt    = markBytes
+	committedBytes = 20
+)
+
+// NoteCommitted notes that an entry is committed. It can be called while another goroutine writes the log.
+func (c *Log) NoteCommitted(l *raft.Log) error {
+	var b [committedBytes]byte
+	binary.BigEndian.PutUint64(b[:], l.Index)
+	binary.BigEndian.PutUint64(b[8:], l.Term)
+	binary.BigEndian.PutUint32(b[16:], crc32.Checksum(b[:16], castagnoli))
+	_, err := c.mark.file.WriteAt(b[:], committedAt)
+	return err
+}
+
+// Committed returns the index of the entry that was noted last. It returns 0 if the note is missing or damaged, or if the
+// log does not have that very entry.
+func (c *Log) Committed() (uint64, error) {
+	var b [committedBytes]byte
+	if _, err := c.mark.file.ReadAt(b[:], committedAt); err != nil && !errors.Is(err, io.EOF) {
+		return 0, err
+	}
+	if crc32.Checksum(b[:16], castagnoli) != binary.BigEndian.Uint32(b[16:]) {
+		return 0, nil
+	}
+	var l raft.Log
+	err := c.GetLog(binary.BigEndian.Uint64(b[:]), &l)
+	if errors.Is(err, raft.ErrLogNotFound) || err == nil && l.Term != binary.BigEndian.Uint64(b[8:]) {
+		return 0, nil
+	}
+	return l.Index, err
+}
