@@ -66,6 +66,9 @@ func (a *autopilot) tend(ctx context.Context, caughtUp map[string]int) error {
 		return err
 	}
 	defer unlock()
+	if err := a.members.storeOwnAddress(ctx); err != nil {
+		return err
+	}
 	conf, index, err := a.members.decide()
 	if err != nil {
 		return err

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -43,6 +45,10 @@ func TestCloseBeforeTheTermHasStarted(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	// A power cut can lose the note of what is committed. Then the replay begins only after the election.
+	if err := os.Truncate(filepath.Join(dir, "raft", "log-mark"), 0); err != nil {
+		t.Fatal(err)
+	}
 	replay := make(chan struct{})
 	n = open(func(event.Entry) { <-replay })
 	// The first entry of the leader is Raft's own. The second one starts the term.

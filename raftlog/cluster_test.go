@@ -146,7 +146,7 @@ func (c *cluster) follower() int {
 	return -1
 }
 
-// settle waits until all running nodes have applied what the leader has.
+// settle waits until all running nodes have applied what the leader has, and get its log.
 func (c *cluster) settle() {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -157,6 +157,7 @@ func (c *cluster) settle() {
 			if err := n.WaitApplied(ctx, index); err != nil {
 				c.t.Fatalf("%s at %d of %d: %v", n.id, n.fake.Applied(), index, err)
 			}
+			await.Within(c.t, time.Minute, n.id+" gets the leader's log", func() bool { return n.raft.CommitIndex() > 0 })
 		}
 	}
 }

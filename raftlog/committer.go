@@ -42,6 +42,7 @@ type committer struct {
 		WholeRecords(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	}
 	noSpace *atomic.Bool // commands that make the log grow are rejected
+	rivalry *rivalry
 	fatal   func(error)
 	metrics *metrics
 	doubts  doubts
@@ -169,12 +170,14 @@ func (c *committer) level() event.Level { return max(c.state.Roster().Level, eve
 // ones, and why the others were removed.
 func (c *committer) admissible(g *group) (count int, refused map[int]error) {
 	level := c.level()
-	noSpace := c.noSpace.Load()
+	noSpace, conflict := c.noSpace.Load(), c.rivalry.err()
 	for i, command := range g.commands {
 		var err error
 		switch {
 		case command == nil:
 			continue
+		case conflict != nil:
+			err = conflict
 		case exceeds(command, level):
 			err = ErrUpgrading
 		case noSpace && event.Grows(command):

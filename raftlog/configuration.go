@@ -15,6 +15,12 @@ func configuration(r *raft.Raft) (raft.Configuration, error) {
 	return f.Configuration(), f.Error()
 }
 
+// isSoleMember reports whether the cluster consists only of this node.
+func isSoleMember(r *raft.Raft, self string) bool {
+	conf, err := configuration(r)
+	return err == nil && len(conf.Servers) == 1 && string(conf.Servers[0].ID) == self
+}
+
 // configured is the index of the last configuration that this node applied.
 //
 // With this index, Raft rejects a change of the membership that is based on an older configuration. Raft does not

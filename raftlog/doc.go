@@ -25,6 +25,9 @@
 // a marker which says that everything up to an index is in the state on disk. The state is exported only when a
 // follower needs it (package snapshot).
 //
+// Raft knows no cluster id. Nodes check each other's identity on each connection (greeter.go, handshake.go). Empty nodes
+// create no second cluster (bootstrap.go), and a single node takes no writes beside one (rivalry.go).
+//
 // Damage is noted on disk (package damage). The next start replaces the damaged part with another node's, before Raft
 // starts (package repair).
 //

@@ -22,6 +22,7 @@ const (
 // node's clock only decides when to ask.
 type expiry struct {
 	leadership *leadership
+	rivalry    *rivalry
 	state      interface {
 		Overdue(limit int) (due []event.Command, unreadable []error)
 		OverdueWakes() []event.LapseWake
@@ -94,7 +95,7 @@ func (e *expiry) dueSchedules() []event.Command {
 // expire proposes ends, waits for the answers, and returns how many runs were purged. The proposals do not need
 // admission, like verdicts about leases. They are not forwarded, because a new leader searches for itself.
 func (e *expiry) expire(due []event.Command) (purged int) {
-	if len(due) == 0 {
+	if len(due) == 0 || e.rivalry.err() != nil {
 		return 0
 	}
 	commands := make([][]byte, len(due))

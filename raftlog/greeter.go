@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -17,6 +17,10 @@ import (
 // Greeting is the first message that two nodes exchange on a new connection.
 type Greeting struct {
 	NodeID, DirID, ClusterID string
+	// Instance is a random id that the node gets at each start. It tells copies of a directory apart. Empty: unknown.
+	Instance string
+	// Newcomer is set on a connection for Raft: the node has never led or followed a leader.
+	Newcomer bool
 	// Level is the newest level of commands that the node supports. 0: unknown.
 	Level event.Level
 	// Version names the node's build, for people. Empty: unknown.
@@ -33,11 +37,14 @@ type Greeting struct {
 
 // ErrStranger means that another data directory uses the node id. A node with a new disk has forgotten what it
 // acknowledged and voted. So it must not act as the old node.
-var ErrStranger = errors.New("the cluster knows this node id with another data directory; remove the node from the cluster (runlog cluster remove), then start it on an empty directory with --join")
+var ErrStranger = errors.New("the cluster knows this node id with another data directory. Check --data. If the right directory is lost, " +
+	"remove the node from the cluster (runlog cluster remove), then start it on an empty directory with --join. " +
+	"If a majority of the directories is lost, see runlog cluster recover --help")
 
 // greeter says who this node is, and checks who the others are.
 type greeter struct {
 	nodeID, dirID string
+	instance      string
 	version       string
 	level         event.Level
 	state         interface {
@@ -48,6 +55,7 @@ type greeter struct {
 	refounding refounding
 	// members returns the cluster's configuration after the node is open.
 	members func() (c raft.Configuration, opened bool)
+	dial    dialPeer
 	failure *failure
 
 	mu     sync.Mutex
@@ -56,7 +64,10 @@ type greeter struct {
 
 // greeting returns the first message of this node.
 func (g *greeter) greeting() Greeting {
-	return Greeting{NodeID: g.nodeID, DirID: g.dirID, ClusterID: g.clusterID(), Level: g.level, Version: g.version, Applied: g.state.Applied()}
+	return Greeting{
+		NodeID: g.nodeID, DirID: g.dirID, ClusterID: g.clusterID(), Instance: g.instance,
+		Level: g.level, Version: g.version, Applied: g.state.Applied(),
+	}
 }
 
 // admits returns why this node rejects the one that greeted it, or nil. Raft itself knows neither a cluster id nor
@@ -150,39 +161,6 @@ func (s *service) Hello(args *Greeting, reply *Greeting) error {
 	return nil
 }
 
-// aroundTimeout bounds how long a new node waits for the greetings of the others.
-const aroundTimeout = 2 * time.Second
-
-// askAround asks the other members of the bootstrap list whether a node without a history may create a cluster with
-// them. It may not if its history was lost. Members that do not answer are ignored.
-func (g *greeter) askAround(ctx context.Context, questions *peer.Client, bootstrap []Member) error {
-	ctx, cancel := context.WithTimeout(ctx, aroundTimeout)
-	defer cancel()
-	answers := make([]Greeting, len(bootstrap))
-	var asked sync.WaitGroup
-	for i, m := range bootstrap {
-		if m.ID == g.nodeID {
-			continue
-		}
-		asked.Go(func() {
-			mine := g.greeting()
-			if questions.Call(ctx, raft.ServerAddress(m.Raft), "Hello", &mine, &answers[i]) != nil {
-				answers[i] = Greeting{}
-			}
-		})
-	}
-	asked.Wait()
-	if err := g.failure.first.Load(); err != nil {
-		return *err
-	}
-	for _, a := range answers {
-		if a.ClusterID != "" && !a.Known && a.Refused == "" && a.Opened {
-			return fmt.Errorf("cluster %s exists and node %s is not in it: start it with --join instead of --bootstrap", a.ClusterID, g.nodeID)
-		}
-	}
-	return nil
-}
-
 func serverOf(c raft.Configuration, id string) (raft.Server, bool) {
 	for _, s := range c.Servers {
 		if s.ID == raft.ServerID(id) {
@@ -196,12 +174,27 @@ func serverOf(c raft.Configuration, id string) (raft.Server, bool) {
 // which node listens there, and whether that node accepts the one that mine describes.
 func Meet(security Security) func(ctx context.Context, addr string, mine Greeting) (theirs Greeting, err error) {
 	dial := transport.Dial(security)
-	return func(ctx context.Context, addr string, mine Greeting) (theirs Greeting, err error) {
-		c := peer.NewClient(dial, func(peer.Call) error { return nil })
-		defer c.Close(ErrClosed)
-		err = c.Call(ctx, raft.ServerAddress(addr), "Hello", &mine, &theirs)
-		return theirs, err
+	return func(ctx context.Context, addr string, mine Greeting) (Greeting, error) {
+		return exchangeGreetings(ctx, dial, raft.ServerAddress(addr), mine)
 	}
+}
+
+// dialPeer is [Network.DialPeer].
+type dialPeer = func(context.Context, raft.ServerAddress) (net.Conn, error)
+
+// exchangeGreetings uses a connection of its own, so that it also gets the answer of a node that rejects this one.
+func exchangeGreetings(ctx context.Context, dial dialPeer, addr raft.ServerAddress, mine Greeting) (theirs Greeting, err error) {
+	c := peer.NewClient(dial, func(peer.Call) error { return nil })
+	defer c.Close(ErrClosed)
+	err = c.Ask(ctx, addr, "Hello", &mine, &theirs)
+	return theirs, err
+}
+
+// meet returns the greeting of whichever node answers at addr. It does not judge that node.
+func (g *greeter) meet(ctx context.Context, addr raft.ServerAddress) (Greeting, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	return exchangeGreetings(ctx, g.dial, addr, g.greeting())
 }
 
 // refounding is what a node with a restored state knows before that state does. The state still has the cluster id

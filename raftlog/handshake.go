@@ -9,6 +9,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
@@ -16,9 +18,8 @@ import (
 // and JSON. The node that opened the connection sends a [Greeting], and the other one answers with its own. So this
 // node never gets a vote or an entry from a node with a wrong identity.
 type handshake struct {
-	mine  func() Greeting
-	back  func(*Greeting) Greeting
-	judge func(*Greeting) error
+	greeter  *greeter
+	newcomer *newcomer
 }
 
 const handshakeTimeout = 2 * time.Second
@@ -27,7 +28,8 @@ const handshakeTimeout = 2 * time.Second
 // other.
 func (h handshake) Open(c net.Conn) error {
 	_ = c.SetDeadline(time.Now().Add(handshakeTimeout))
-	mine := h.mine()
+	mine := h.greeter.greeting()
+	mine.Newcomer = h.newcomer.empty()
 	theirs := new(Greeting)
 	err := writeGreeting(c, &mine)
 	if err == nil {
@@ -37,7 +39,10 @@ func (h handshake) Open(c net.Conn) error {
 		err = checkCertificate(c, theirs)
 	}
 	if err == nil {
-		err = h.judge(theirs)
+		err = h.greeter.greeted(theirs)
+	}
+	if err == nil {
+		err = h.checkCalled(transport.AddressOf(c), theirs)
 	}
 	if err == nil {
 		err = c.SetDeadline(time.Time{})
@@ -58,7 +63,10 @@ func (h handshake) Accept(c net.Conn) error {
 	if err := checkCertificate(c, theirs); err != nil {
 		return err
 	}
-	mine := h.back(theirs)
+	mine := h.greeter.greetBack(theirs)
+	if mine.Refused == "" && h.createsAnother(&mine, theirs) {
+		mine.Refused = fmt.Sprintf("node %s has no cluster yet, and must not create one with node %s, whose cluster exists", theirs.NodeID, mine.NodeID)
+	}
 	if err := writeGreeting(c, &mine); err != nil {
 		return err
 	}
@@ -66,6 +74,27 @@ func (h handshake) Accept(c net.Conn) error {
 		return errors.New(mine.Refused)
 	}
 	return c.SetDeadline(time.Time{})
+}
+
+// createsAnother reports whether the caller could use this node for a second cluster. A cluster gets its id only after
+// its first election, so the ids do not show this. mine is the answer to the caller.
+func (h handshake) createsAnother(mine, theirs *Greeting) bool {
+	if mine.ClusterID == "" {
+		return theirs.Newcomer && h.newcomer.expected.Load()
+	}
+	return theirs.Newcomer || theirs.ClusterID == "" && !mine.Known
+}
+
+// checkCalled returns an error if another node answers at the address of a member. Raft would count its votes and its
+// acknowledgements as those of the member.
+func (h handshake) checkCalled(addr raft.ServerAddress, theirs *Greeting) error {
+	conf, _ := h.greeter.members()
+	for _, s := range conf.Servers {
+		if s.Address == addr && string(s.ID) != theirs.NodeID {
+			return fmt.Errorf("the node at %s is %s, not %s", addr, theirs.NodeID, s.ID)
+		}
+	}
+	return nil
 }
 
 // checkCertificate returns an error if the certificate of the connection names another node than the greeting.

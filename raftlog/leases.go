@@ -63,6 +63,9 @@ type leases struct {
 
 // renew implements [Node.Renew].
 func (l *leases) renew(ctx context.Context, renewals []Renewal) ([]RenewResult, error) {
+	if err := l.lessor.rivalry.err(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, l.holdFor)
 	defer cancel()
 	for {

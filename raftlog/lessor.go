@@ -20,6 +20,7 @@ import (
 // Time is counted from probe to probe, and only if renewals were certainly received ([soundness]).
 type lessor struct {
 	leadership *leadership
+	rivalry    *rivalry
 	raft       *raft.Raft
 	verified   *verifier
 	queue      *queue
@@ -197,8 +198,11 @@ func (l *lessor) hurry(ten *tenure) {
 }
 
 // probe asks a majority whether this node is still the leader. It fails if this node lost its network. It returns
-// late if Raft waits for its disk.
+// late if Raft waits for its disk. It also fails while hosts cannot write because of another cluster.
 func (l *lessor) probe() error {
+	if err := l.rivalry.err(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), l.maxStep())
 	defer cancel()
 	_, err := l.verified.await(ctx)

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/raftlog/logstore"
 	"github.com/runlog/runlog/raftlog/snapshot"
 )
 
@@ -19,12 +20,20 @@ type machine struct {
 	snapshots  *snapshot.Store
 	configured *configured
 	condemn    func(error)
+	log        *logstore.Log
 	failed     error // of the last Restore. Raft does not return it
 }
 
-// ApplyBatch implements raft.BatchingFSM. If the state cannot be read, the process ends in a panic. The damage is
-// noted before.
+// ApplyBatch implements raft.BatchingFSM. It notes that the entries are committed before a reader can see them.
 func (m *machine) ApplyBatch(logs []*raft.Log) []any {
+	if last := len(logs) - 1; last >= 0 && logs[last].Index > m.Applied() {
+		_ = m.log.NoteCommitted(logs[last]) // an older note is safe, and the next write of the log reports a broken disk
+	}
+	return m.apply(logs)
+}
+
+// apply applies entries. If the state cannot be read, the process ends in a panic. The damage is noted before.
+func (m *machine) apply(logs []*raft.Log) []any {
 	defer func() {
 		if p := recover(); p != nil {
 			if err, ok := p.(error); ok {
@@ -36,6 +45,25 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	answers := m.State.ApplyBatch(logs)
 	m.configured.applied(logs)
 	return answers
+}
+
+// replayCommitted applies the entries that the previous process had applied, but not flushed. Raft would do that only
+// when there is a leader, and readers would see an older state until then.
+func (m *machine) replayCommitted() error {
+	committed, err := m.log.Committed()
+	if err != nil {
+		return err
+	}
+	for index := m.Applied() + 1; index <= committed; index++ {
+		l := new(raft.Log)
+		if err := m.log.GetLog(index, l); err != nil {
+			return fmt.Errorf("replay entry %d: %w", index, err)
+		}
+		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration { // Raft keeps the other types to itself
+			m.apply([]*raft.Log{l})
+		}
+	}
+	return nil
 }
 
 // Snapshot implements raft.FSM.

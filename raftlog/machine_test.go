@@ -26,3 +26,27 @@ func TestDamageInApplyIsNoted(t *testing.T) {
 	}()
 	m.ApplyBatch(nil)
 }
+
+// TestRestartDoesNotGoBackInTime: without a leader, a node has what it had applied, and nothing that was not committed.
+func TestRestartDoesNotGoBackInTime(t *testing.T) {
+	withMachines(t, func(t *testing.T, m *machines) {
+		leader, follower := m.start("n1", "n1", "n2"), m.start("n2", "n1", "n2")
+		m.must(m.write(leader))
+		if leader.Status().Role != RoleLeader {
+			leader, follower = follower, leader
+		}
+		m.must(follower.ReadIndex(t.Context()))
+		m.must(follower.Close())
+		if err := m.write(leader); !errors.Is(err, ErrOutcomeUnknown) {
+			t.Fatalf("a write without a majority: %v", err)
+		}
+		m.must(leader.Close())
+		for _, id := range []string{"n1", "n2"} {
+			n := m.start(id) // the fake state has flushed nothing
+			if got := n.state.(*fakeState).raws("r"); len(got) != 1 {
+				t.Errorf("%s has %d events", id, len(got))
+			}
+			m.must(n.Close())
+		}
+	})
+}

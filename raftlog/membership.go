@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
@@ -69,6 +70,7 @@ type membership struct {
 	ending
 	self    raft.ServerID
 	address raft.ServerAddress // this node's address for other nodes
+	dir     string             // its data directory
 	tcp     bool               // addresses of nodes are host:port
 	raft    *raft.Raft
 	state   interface {
@@ -99,7 +101,7 @@ func (m *membership) change(ctx context.Context, method string, args any, here f
 	for {
 		changed := m.leadership.changed.C()
 		err := m.changeOnce(ctx, method, args, here)
-		if err == nil || errors.As(err, new(*MembershipError)) {
+		if err == nil || errors.As(err, new(*MembershipError)) || errors.As(err, new(*RivalError)) {
 			return err
 		}
 		switch end := m.leadership.pause(ctx, changed); {
@@ -185,6 +187,9 @@ func (m *membership) add(ctx context.Context, spec NodeSpec) error {
 		return err
 	}
 	defer unlock()
+	if err := m.storeOwnAddress(ctx); err != nil {
+		return err
+	}
 	conf, index, err := m.decide()
 	if err != nil {
 		return err
@@ -206,6 +211,9 @@ func (m *membership) add(ctx context.Context, spec NodeSpec) error {
 	case member && have.Suffrage == raft.Voter:
 		err = m.await(ctx, m.raft.AddVoter(id, addr, index, 0))
 	default:
+		if err := datadir.SetAlone(m.dir, false); err != nil {
+			return err
+		}
 		err = m.await(ctx, m.raft.AddNonvoter(id, addr, index, 0))
 	}
 	if err == nil {
@@ -243,7 +251,12 @@ func (m *membership) introduce(ctx context.Context, conf raft.Configuration, spe
 	case theirs.Level < roster.Level:
 		return none, refused("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", spec.ID, theirs.Level, roster.Level)
 	}
-	return event.ClusterMember{ID: spec.ID, DirID: theirs.DirID, HTTP: spec.HTTP, Voter: spec.Voter}, nil
+	if have, member := serverOf(conf, spec.ID); !member {
+		err = m.checkWayBack(ctx, conf, spec)
+	} else if string(have.Address) != spec.Raft {
+		err = m.checkMove(ctx, have.Address, &theirs)
+	}
+	return event.ClusterMember{ID: spec.ID, DirID: theirs.DirID, HTTP: spec.HTTP, Voter: spec.Voter}, err
 }
 
 // meetTimeout limits how long a leader waits for the answer of a new node.

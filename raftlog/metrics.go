@@ -129,6 +129,12 @@ func (m *metrics) register(reg prometheus.Registerer, n *Node) error {
 		}
 		return 0
 	})
+	gauge("rival_cluster", "1 while this single node takes no writes, because a node of its --bootstrap answers for another cluster.", func() float64 {
+		if n.rivalry.err() != nil {
+			return 1
+		}
+		return 0
+	})
 	gauge("leader", "1 while this node is the leader and has applied its LeaderStart.", func() float64 {
 		if n.leadership.tenure.Load() != nil {
 			return 1

@@ -55,6 +55,7 @@ type Node struct {
 	// a read index.
 	proposals, questions *peer.Client
 	greeter              *greeter
+	newcomer             *newcomer
 	survey               *survey
 	server               *peer.Server
 	lender               repair.Lender
@@ -74,6 +75,7 @@ type Node struct {
 	lessor     *lessor
 	leases     *leases
 	membership *membership
+	rivalry    *rivalry
 	space      *space
 	comparison *comparison
 	eraser     *eraser
@@ -123,6 +125,7 @@ func Open(cfg Config) (n *Node, err error) {
 	}
 	n.greeter = &greeter{
 		nodeID: cfg.NodeID, dirID: n.identity.DirID, version: cfg.Version, level: cfg.Level, state: n.state, refounding: ahead, failure: n.failure,
+		instance: datadir.NewID(),
 		members: func() (c raft.Configuration, opened bool) {
 			if n.started() != nil {
 				return c, false
@@ -130,12 +133,14 @@ func Open(cfg Config) (n *Node, err error) {
 			return n.raft.GetConfiguration().Configuration(), true
 		},
 	}
+	n.newcomer = &newcomer{list: cfg.Bootstrap, greeter: n.greeter, log: n.guard, snapshots: n.snapshots}
 	if n.network = cfg.Network; n.network == nil {
-		if n.network, err = transport.Listen(cfg.RaftAddr, cfg.RaftAdvertised, handshake{n.greeter.greeting, n.greeter.greetBack, n.greeter.greeted}, cfg.Security, n.logger); err != nil {
+		if n.network, err = transport.Listen(cfg.RaftAddr, cfg.RaftAdvertised, handshake{n.greeter, n.newcomer}, cfg.Security, n.logger); err != nil {
 			n.network = nil
 			return n, err
 		}
 	}
+	n.greeter.dial = n.network.DialPeer
 	n.proposals, n.questions = peer.NewClient(n.network.DialPeer, n.greeter.greet), peer.NewClient(n.network.DialPeer, n.greeter.greet)
 	n.survey = &survey{self: n.id, status: n.Status, questions: n.questions}
 	if n.server, err = peer.ServeEach(n.network.Peers(), (&service{n}).on); err != nil {
@@ -145,6 +150,9 @@ func Open(cfg Config) (n *Node, err error) {
 	n.state.OnLease(func(_ uint64, views []leaseView) { changes.applied(views) })
 	n.state.AfterLease(ends.applied)
 	if err = n.startRaft(); err != nil {
+		return n, err
+	}
+	if n.rivalry, err = newRivalry(ctx, n); err != nil {
 		return n, err
 	}
 	loops := n.makeParts(changes, ends)
@@ -196,7 +204,12 @@ func (n *Node) startRaft() error {
 	if err := n.configured.restored(n.snapshots); err != nil {
 		return err
 	}
-	fsm := &machine{State: n.state, snapshots: n.snapshots, configured: &n.configured, condemn: n.failure.condemn}
+	fsm := &machine{State: n.state, log: n.stores.Log, snapshots: n.snapshots, configured: &n.configured, condemn: n.failure.condemn}
+	if how == startup.GoOn {
+		if err := fsm.replayCommitted(); err != nil {
+			return err
+		}
+	}
 	n.guard.Growth.CountReads(true)
 	t, snapshots := n.network.Raft(), raft.SnapshotStore(n.snapshots)
 	if full, ok := t.(transport.Full); ok {
@@ -250,31 +263,4 @@ func (n *Node) examine() (startup.How, error) {
 	}
 	n.logger.Info("starting", "applied", found.Applied, "snapshot", found.Snapshot, "first", found.First, "last", found.Last, "restore", how == startup.Restore)
 	return how, err
-}
-
-// bootstrap writes the first configuration on a node without a history. Every member does this with the same list, so
-// that any majority of them can elect a leader.
-func (n *Node) bootstrap(rc *raft.Config) error {
-	if len(n.cfg.Bootstrap) == 0 {
-		return nil
-	}
-	has, err := raft.HasExistingState(n.guard, n.stores.Votes, n.snapshots)
-	if err != nil || has {
-		return err
-	}
-	if n.state.Applied() > 0 {
-		return errors.New("the state is not empty but there is no log")
-	}
-	if err := n.greeter.askAround(context.Background(), n.questions, n.cfg.Bootstrap); err != nil {
-		return err
-	}
-	var c raft.Configuration
-	for _, m := range n.cfg.Bootstrap {
-		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Raft)})
-	}
-	err = raft.BootstrapCluster(rc, n.guard, n.stores.Votes, n.snapshots, n.network.Raft(), c)
-	if err != nil {
-		return fmt.Errorf("bootstrap: %w", err)
-	}
-	return nil
 }

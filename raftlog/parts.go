@@ -49,7 +49,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	n.reads = &reads{leadership: n.leadership, verified: n.verified, questions: n.questions, state: n.state, holdFor: cfg.HoldFor}
 
 	n.lessor = &lessor{
-		leadership: n.leadership, raft: n.raft, verified: n.verified, queue: queue, changes: changes, state: n.state,
+		leadership: n.leadership, raft: n.raft, verified: n.verified, queue: queue, changes: changes, state: n.state, rivalry: n.rivalry,
 		abort: n.abort, metrics: n.metrics, logger: n.logger, tick: lessorTick(cfg.MinLease), judge: lease.New(),
 	}
 	n.leases = &leases{leadership: n.leadership, lessor: n.lessor, questions: n.questions, holdFor: cfg.HoldFor}
@@ -59,7 +59,10 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		raft: n.raft, leadership: n.leadership, handover: n.handover, survey: n.survey, disk: cfg.disk, logger: n.logger,
 		low: make(chan struct{}, 1),
 	}
-	expiry := &expiry{leadership: n.leadership, state: n.state, queue: queue, noSpace: &n.space.short, abort: n.abort, metrics: n.metrics, logger: n.logger}
+	expiry := &expiry{
+		leadership: n.leadership, rivalry: n.rivalry, state: n.state, queue: queue, noSpace: &n.space.short, abort: n.abort,
+		metrics: n.metrics, logger: n.logger,
+	}
 	compactor := &compactor{
 		raft: n.raft, log: n.log, reader: n.applied, growth: &n.guard.Growth, survey: n.survey, disk: cfg.disk, diskLow: n.space.low,
 		snapshotBytes: cfg.SnapshotBytes, trailingBytes: cfg.TrailingBytes, logger: n.logger,
@@ -68,12 +71,13 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		self: cfg.NodeID, raft: n.raft, state: n.state, questions: n.questions, failStop: n.failStop, logger: n.logger,
 	}
 	scrubber := &scrubber{interval: cfg.ScrubInterval, log: n.guard, state: n.state, metrics: n.metrics, logger: n.logger}
+	files := &fileWatch{ending: n.ending, log: n.stores.Log, raft: n.raft, pauses: pauses, failStop: n.failStop}
 
 	n.committer = &committer{
 		ending: n.ending, raft: n.raft, leadership: n.leadership, lessor: n.lessor, dealer: n.dealer, proposals: n.proposals, state: n.state,
 		noSpace: &n.space.short, fatal: n.failure.fatal, metrics: n.metrics, doubts: doubts{logger: n.logger}, holdFor: cfg.HoldFor, electionTimeout: cfg.ElectionTimeout,
 		admission: admission{maxCommands: int64(cfg.MaxPending), maxBytes: int64(cfg.MaxPendingBytes)}, queue: queue, pauses: pauses,
-		announcer: transport.Announcer{Announce: n.announce},
+		announcer: transport.Announcer{Announce: n.announce}, rivalry: n.rivalry,
 	}
 	n.eraser = &eraser{
 		state: n.state, path: filepath.Join(cfg.Dir, pendingFile), after: cfg.EraseAfter, pendingSince: n.metrics.unerased,
@@ -85,7 +89,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	}
 	n.membership = &membership{
 		ending: n.ending, self: n.id, address: n.network.Raft().LocalAddr(), tcp: cfg.Network == nil, raft: n.raft, state: n.state,
-		configured: &n.configured,
+		configured: &n.configured, dir: cfg.Dir,
 		leadership: n.leadership, handover: n.handover, greeter: n.greeter, survey: n.survey, questions: n.questions,
 		forget: func(addr raft.ServerAddress) {
 			n.questions.Drop(addr)
@@ -101,7 +105,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	}
 	return []func(context.Context){
 		n.leadership.run, n.failover.Run, n.contact.Run, n.succession.Run, n.lessor.run, expiry.run, n.space.run, compactor.run,
-		n.comparison.run, scrubber.run, autopilot.run, n.eraser.run, n.staleness.run,
+		n.comparison.run, scrubber.run, autopilot.run, n.eraser.run, n.staleness.run, n.newcomer.run, n.rivalry.run, files.run,
 		func(ctx context.Context) { every(ctx, healEvery, n.healTwins) },
 	}
 }

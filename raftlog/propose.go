@@ -210,7 +210,7 @@ func (p *proposal) judge(ctx context.Context, o outcome) (r event.Result, over b
 
 // refusedForNow reports whether the leader rejected a command only temporarily.
 func refusedForNow(err error) bool {
-	return errors.Is(err, ErrOverloaded) || errors.Is(err, ErrNoSpace) || errors.Is(err, ErrUpgrading)
+	return errors.Is(err, ErrOverloaded) || errors.Is(err, ErrNoSpace) || errors.Is(err, ErrUpgrading) || errors.As(err, new(*RivalError))
 }
 
 // wait waits for a change of leadership, but only for a short time, because a node learns late that another one is

@@ -8,7 +8,7 @@ import (
 )
 
 // outcome is the result of one command of a group. If err is nil, result is the answer of the state machine.
-// Otherwise err is errNotAppended, ErrOverloaded, ErrNoSpace, ErrUpgrading or ErrOutcomeUnknown, possibly wrapped.
+// Otherwise err is errNotAppended, ErrOverloaded, ErrNoSpace, ErrUpgrading, a RivalError or ErrOutcomeUnknown, possibly wrapped.
 type outcome struct {
 	result event.Result
 	err    error

@@ -27,6 +27,7 @@ func (n *Node) Ready() []Check {
 	return []Check{
 		n.leadership.check(), caughtUpCheck(n.Status(), n.state.LeaderTerm(), following), diskCheck(&n.cfg),
 		n.failure.check(n.cfg.LogStore), memberCheck(n.raft, n.cfg.NodeID), n.comparison.check(), forwardingCheck(n.contact),
+		n.rivalry.check(),
 	}
 }
 

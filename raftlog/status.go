@@ -44,6 +44,9 @@ type Status struct {
 	Version string `json:"version,omitempty"`
 	// HoldsLevel: the node keeps the cluster at its level.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
+	// Instance is that of the node's [Greeting], and Raft the address that it advertises. Older versions send neither.
+	Instance string `json:"-"`
+	Raft     string `json:"-"`
 	// WallTime is the clock of the node's machine, and LogTime its estimate of the log's time. Older versions send 0.
 	WallTime event.Time `json:"-"`
 	LogTime  event.Time `json:"-"`
@@ -75,6 +78,10 @@ type NodeStatus struct {
 	Version string `json:"version,omitempty"`
 	// HoldsLevel: the node keeps the cluster at its level.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
+	// Instance is a random id that the node gets at each start. It is empty if the node did not say it.
+	Instance string `json:"instance,omitempty"`
+	// AdvertisedRaft is the Raft address that the node's flags give, if it is not the stored one.
+	AdvertisedRaft string `json:"advertisedRaft,omitempty"`
 }
 
 // RoleUnreachable is the role of a node that did not answer.
@@ -102,6 +109,7 @@ func (n *Node) Status() Status {
 		DirID: n.identity.DirID, Level: n.cfg.Level, HoldsLevel: n.cfg.HoldLevel, Version: n.cfg.Version, Disk: n.cfg.disk().Level,
 		LogTime: n.state.Clock().Now, WallTime: event.Time(n.cfg.WallClock().UnixMilli()),
 		Exporting: n.exports.Load() > 0, Stale: n.staleness.stale.Load(),
+		Instance: n.greeter.instance, Raft: string(n.membership.address),
 	}
 	switch n.raft.State() {
 	case raft.Leader:
@@ -137,7 +145,7 @@ func (n *Node) Cluster(ctx context.Context) (ClusterStatus, error) {
 func (n *Node) assemble(servers []raft.Server, replies []memberReply) ClusterStatus {
 	_, leader := n.raft.LeaderWithID()
 	roster := n.state.Roster()
-	c := ClusterStatus{ClusterID: n.state.ClusterID(), Leader: string(leader), Level: max(roster.Level, event.LevelRuns)}
+	c := ClusterStatus{ClusterID: n.greeter.clusterID(), Leader: string(leader), Level: max(roster.Level, event.LevelRuns)}
 	compared := n.comparison.latest.Load()
 	if compared != nil {
 		c.ComparedIndex = compared.index
@@ -165,6 +173,10 @@ func (n *Node) assemble(servers []raft.Server, replies []memberReply) ClusterSta
 		if s := replies[i].status; s != nil {
 			applied, lag := s.Applied, commit-min(commit, s.Applied)
 			ns.Role, ns.AppliedIndex, ns.Lag, ns.Version, ns.HoldsLevel = s.Role, &applied, &lag, s.Version, s.HoldsLevel
+			ns.Instance = s.Instance
+			if s.Raft != ns.Raft {
+				ns.AdvertisedRaft = s.Raft
+			}
 			if s.HTTP != "" {
 				ns.HTTP = s.HTTP
 			}

@@ -225,6 +225,7 @@ func find(err error) Problem {
 	var tooLong *http.MaxBytesError
 	var known coded
 	var member *raftlog.MembershipError
+	var rival *raftlog.RivalError
 	var mismatch *event.ArchiveMismatch
 	switch {
 	// If a retry was refused, the first attempt may be the cause. If the credential ended meanwhile, the request may have
@@ -236,6 +237,8 @@ func find(err error) Problem {
 		return NewProblem(event.CodeArchiveMismatch, mismatch.Error(), mismatch)
 	case errors.Is(err, event.ErrArchiveMisplaced) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		return NewProblem(event.CodeArchiveUnavailable, event.ErrArchiveMisplaced.Error(), nil) // err has the bucket's URL
+	case errors.As(err, &rival) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
+		return NewProblem(CodeUnavailable, rival.Error(), nil)
 	case errors.As(err, &member):
 		return NewProblem(member.Code, member.Reason, nil)
 	case errors.As(err, &refusal) && !errors.Is(err, raftlog.ErrOutcomeUnknown):

@@ -40,7 +40,7 @@ func Claim(dir, nodeID, logStore string) (Identity, error) {
 		return Identity{}, err
 	}
 	if id.NodeID != nodeID {
-		return Identity{}, fmt.Errorf("data directory %s belongs to node %s, not to %s", dir, id.NodeID, nodeID)
+		return Identity{}, fmt.Errorf("data directory %s belongs to node %s, not to %s: check --id and --data. A new node needs an empty directory", dir, id.NodeID, nodeID)
 	}
 	if id.LogStore != logStore {
 		return Identity{}, fmt.Errorf("data directory %s keeps its log in %q, not in %q", dir, id.LogStore, logStore)

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/runlog/runlog/raftlog/damage"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/logstore"
 	"github.com/runlog/runlog/raftlog/snapshot"
@@ -18,14 +20,7 @@ import (
 // the log, as after any election. The cluster gets a new id, so that nodes of the old one are rejected if they
 // return. raftAddr is the address on which the node will listen.
 func Recover(dir, nodeID, raftAddr, clusterID string) (lastIndex uint64, err error) {
-	id, err := datadir.Read(dir)
-	if err != nil {
-		return 0, err
-	}
-	if id.NodeID != nodeID {
-		return 0, fmt.Errorf("data directory %s belongs to node %s, not to %s", dir, id.NodeID, nodeID)
-	}
-	snaps, err := snapshot.Open(filepath.Join(dir, "raft", "snapshots"), slog.New(slog.DiscardHandler))
+	id, snaps, err := openOwn(dir, nodeID)
 	if err != nil {
 		return 0, err
 	}
@@ -41,9 +36,62 @@ func Recover(dir, nodeID, raftAddr, clusterID string) (lastIndex uint64, err err
 	if last == 0 {
 		return 0, fmt.Errorf("data directory %s holds no log to recover", dir)
 	}
+	if err := datadir.SetAlone(dir, false); err != nil {
+		return 0, err
+	}
 	conf := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(nodeID), Address: raft.ServerAddress(raftAddr)}}}
-	return last, appendEntries(s, last, term+1,
+	err = appendEntries(s, last, term+1,
 		&raft.Log{Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)}, refoundEntry(clusterID))
+	if err != nil {
+		return 0, err
+	}
+	return last, datadir.Cluster{ClusterID: clusterID, Members: []datadir.Member{{ID: nodeID, Raft: raftAddr}}}.Write(dir)
+}
+
+// RecoverWithoutLog is like [Recover] for a node whose log is lost or damaged. The new cluster continues with the node's
+// state, which includes the entry of that index and term. Later entries are lost. After an interruption, it can be repeated.
+func RecoverWithoutLog(dir, nodeID, raftAddr, clusterID string, index, term uint64) error {
+	id, snaps, err := openOwn(dir, nodeID)
+	if err != nil {
+		return err
+	}
+	flushed, err := snaps.Highest()
+	if err != nil {
+		return err
+	}
+	if index == 0 || index < flushed {
+		return fmt.Errorf("%w: it ends at entry %d", damage.ErrState, index)
+	}
+	switch _, err := Verify(dir, &index); {
+	case err == nil:
+		return errors.New("the log is not damaged, and can have writes that the state lacks: recover with it")
+	case !errors.Is(err, damage.ErrLog) && !errors.Is(err, damage.ErrVote):
+		return err
+	}
+	if err := os.RemoveAll(filepath.Join(dir, "raft")); err != nil {
+		return err
+	}
+	err = Seed(SeedConfig{
+		Dir: dir, NodeID: nodeID, LogStore: id.LogStore, Members: []datadir.Member{{ID: nodeID, Raft: raftAddr}},
+		ClusterID: clusterID, Index: index, Term: term,
+	})
+	if err != nil {
+		return err
+	}
+	return damage.Absolve(dir)
+}
+
+// openOwn returns the identity and the snapshots of a directory that must belong to the node.
+func openOwn(dir, nodeID string) (datadir.Identity, *snapshot.Store, error) {
+	id, err := datadir.Read(dir)
+	if err != nil {
+		return id, nil, err
+	}
+	if id.NodeID != nodeID {
+		return id, nil, fmt.Errorf("data directory %s belongs to node %s, not to %s", dir, id.NodeID, nodeID)
+	}
+	snaps, err := snapshot.Open(filepath.Join(dir, "raft", "snapshots"), slog.New(slog.DiscardHandler))
+	return id, snaps, err
 }
 
 // logEnd returns the last index and the highest term in the directory.

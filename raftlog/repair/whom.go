@@ -16,6 +16,9 @@ func whomToAsk(cfg Config, snapshots *snapshot.Store) (addrs []raft.ServerAddres
 			addrs = append(addrs, a)
 		}
 	}
+	if datadir.Alone(cfg.Dir) {
+		return nil // the nodes of its list have never had its data
+	}
 	for _, m := range datadir.ReadCluster(cfg.Dir).Members {
 		add(m.ID, m.Raft)
 	}

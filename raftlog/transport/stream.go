@@ -70,8 +70,20 @@ func (s raftStream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Co
 	if err != nil {
 		return nil, err
 	}
-	if err := s.hands.Open(c); err != nil {
+	if err := s.hands.Open(dialed{c, addr}); err != nil {
 		return nil, fmt.Errorf("greet %s: %w", addr, err)
 	}
 	return c, nil
+}
+
+// dialed is a connection that this node has opened, as [Handshake.Open] gets it.
+type dialed struct {
+	net.Conn
+	addr raft.ServerAddress
+}
+
+// AddressOf returns the address, as Raft knows it, of the connection that [Handshake.Open] has got.
+func AddressOf(c net.Conn) raft.ServerAddress {
+	d, _ := c.(dialed)
+	return d.addr
 }

@@ -67,6 +67,9 @@ func newShield(s Security) *shield {
 
 // NodeOf returns the id of the node that the certificate of a connection names. It is empty if the connection is plain.
 func NodeOf(c net.Conn) string {
+	if d, ok := c.(dialed); ok {
+		c = d.Conn
+	}
 	if s, ok := c.(*shielded); ok {
 		return s.by.Certificates.NodeOf(s.ConnectionState())
 	}

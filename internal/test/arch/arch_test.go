@@ -20,7 +20,7 @@ var ours = map[string][]string{
 	"event":        {"internal/rawjson"},
 	"projection":   {"event", "internal/traceparent"},
 	"fsm":          {"event", "projection", "internal/durable", "internal/timetable", "internal/watchdog"},
-	"raftlog":      {"event", "fsm", "lease", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
+	"raftlog":      {"event", "fsm", "lease", "internal/address", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
 	"archive":      {"event", "projection", "fsm", "raftlog", "internal/detour", "internal/diskspace", "internal/durable", "internal/nameless", "internal/rawjson"},
 	"lease":        {"event"},
 	"gateway":      {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/memory", "internal/rawjson", "internal/sse", "internal/timetable", "internal/version"},

@@ -1,0 +1,126 @@
+package raftlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/internal/sleep"
+)
+
+// askListEvery is how often a node greets the others of its bootstrap list, as long as their answers matter.
+const askListEvery = 500 * time.Millisecond
+
+// bootstrap writes the first configuration on a node without a history. Every member does this with the same list, so
+// that any majority of them can elect a leader. If the cluster exists already, the node waits for its leader's log.
+func (n *Node) bootstrap(rc *raft.Config) error {
+	if len(n.cfg.Bootstrap) == 0 {
+		return nil
+	}
+	has, err := raft.HasExistingState(n.guard, n.stores.Votes, n.snapshots)
+	if err != nil {
+		return err
+	}
+	if !has && n.state.Applied() > 0 {
+		return errors.New("the state is not empty but there is no log")
+	}
+	if err := n.newcomer.look(context.Background()); err != nil {
+		return err
+	}
+	if has || n.newcomer.expected.Load() {
+		return nil
+	}
+	var c raft.Configuration
+	for _, m := range n.cfg.Bootstrap {
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Raft)})
+	}
+	err = raft.BootstrapCluster(rc, n.guard, n.stores.Votes, n.snapshots, n.network.Raft(), c)
+	if err != nil {
+		return fmt.Errorf("bootstrap: %w", err)
+	}
+	return nil
+}
+
+// newcomer keeps an empty node from creating a cluster while a node of its bootstrap list answers for an existing one.
+type newcomer struct {
+	list      []Member
+	greeter   *greeter
+	log       raft.LogStore
+	snapshots raft.SnapshotStore
+
+	expected atomic.Bool // an existing cluster has this node as a member
+}
+
+// empty reports whether this node has at most its first configuration. So it has never led or followed a leader.
+func (w *newcomer) empty() bool {
+	if last, err := w.log.LastIndex(); err != nil || last > 1 || w.greeter.state.Applied() > 0 {
+		return false
+	}
+	snapshots, err := w.snapshots.List()
+	return err == nil && len(snapshots) == 0
+}
+
+// run looks again as long as this node is empty, because the node with the cluster can start later.
+func (w *newcomer) run(ctx context.Context) {
+	for len(w.list) > 1 && w.empty() && sleep.For(ctx, askListEvery) == nil {
+		if err := w.look(ctx); err != nil && ctx.Err() == nil && w.empty() {
+			w.greeter.failure.fatal(err)
+			return
+		}
+	}
+}
+
+// look asks the listed nodes, if this node is empty. It returns an error if a cluster exists without this node, or knows
+// it with another data directory.
+func (w *newcomer) look(ctx context.Context) error {
+	if !w.empty() {
+		return nil
+	}
+	var existing []listedNode
+	for _, other := range w.greeter.meetListed(ctx, w.list) {
+		if err := w.greeter.greeted(&other.Greeting); other.Stranger {
+			return err
+		}
+		if other.ClusterID != "" {
+			existing = append(existing, other)
+		}
+	}
+	// A node that is still opening cannot name its members. Waiting is safe, and the next look decides.
+	expected := slices.ContainsFunc(existing, func(other listedNode) bool { return other.Known || !other.Opened })
+	w.expected.Store(expected)
+	if expected || len(existing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("cluster %s exists and node %s is not in it: start it with --join instead of --bootstrap, and give it the URL of node %s at %s",
+		existing[0].ClusterID, w.greeter.nodeID, existing[0].NodeID, existing[0].entry.HTTP)
+}
+
+// listedNode is a node that has answered at the address of an entry of the bootstrap list.
+type listedNode struct {
+	Greeting
+	entry Member
+}
+
+// meetListed greets the other nodes of a bootstrap list, and returns those that answer.
+func (g *greeter) meetListed(ctx context.Context, list []Member) []listedNode {
+	nodes := make([]listedNode, len(list))
+	var asked sync.WaitGroup
+	for i, m := range list {
+		if m.ID == g.nodeID {
+			continue
+		}
+		asked.Go(func() {
+			if theirs, err := g.meet(ctx, raft.ServerAddress(m.Raft)); err == nil {
+				nodes[i] = listedNode{theirs, m}
+			}
+		})
+	}
+	asked.Wait()
+	return slices.DeleteFunc(nodes, func(n listedNode) bool { return n.NodeID == "" })
+}

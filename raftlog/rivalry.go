@@ -1,0 +1,131 @@
+package raftlog
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/internal/sleep"
+	"github.com/runlog/runlog/raftlog/datadir"
+)
+
+// RivalError says that a single node takes no writes, because nodes of its bootstrap list belong to another cluster. It
+// wraps [ErrUnavailable], so nothing was written.
+type RivalError struct {
+	NodeID string
+	Rivals []string // the ids of the nodes of other clusters
+}
+
+// Error says what has happened, and what to do.
+func (e *RivalError) Error() string {
+	return fmt.Sprintf("node %[1]s takes no writes: it is a cluster of its own, and its --bootstrap names nodes of another cluster (%[2]s). "+
+		"Clusters are never merged. Save each one with runlog backup, because you lose the writes of the one that you give up. "+
+		"To keep the data of %[1]s, stop the other nodes, move their data directories away, and start them with --join instead of --bootstrap. "+
+		"To keep both clusters, remove the other nodes from the list of %[1]s", e.NodeID, strings.Join(e.Rivals, ", "))
+}
+
+// Unwrap returns [ErrUnavailable].
+func (e *RivalError) Unwrap() error { return ErrUnavailable }
+
+// rivalry stops the writes of a node that has always been alone, while a node of its bootstrap list answers for another
+// cluster. The operator has then meant them to be one cluster, and clients use both. On every other node, an outdated
+// list is normal.
+//
+// The node stays the leader, so that all kinds of reads work.
+type rivalry struct {
+	list    []Member // nil: the rule does not apply to this node
+	greeter *greeter
+	raft    *raft.Raft
+	logger  *slog.Logger
+
+	found atomic.Pointer[RivalError] // nil: there is no conflict
+}
+
+// err returns why nothing may be written now, or nil.
+func (r *rivalry) err() error {
+	if found := r.found.Load(); found != nil {
+		return found
+	}
+	return nil
+}
+
+// run looks until ctx ends, or until the cluster has a second member.
+func (r *rivalry) run(ctx context.Context) {
+	for r.list != nil && isSoleMember(r.raft, r.greeter.nodeID) {
+		if sleep.For(ctx, askListEvery) != nil {
+			return
+		}
+		r.look(ctx)
+	}
+	r.found.Store(nil)
+}
+
+// look asks the listed nodes once.
+func (r *rivalry) look(ctx context.Context) {
+	found := &RivalError{NodeID: r.greeter.nodeID}
+	for _, other := range r.greeter.meetListed(ctx, r.list) {
+		if other.ClusterID != "" && other.ClusterID != r.greeter.clusterID() {
+			found.Rivals = append(found.Rivals, other.entry.ID)
+		}
+	}
+	switch {
+	case ctx.Err() != nil: // silence proves nothing now
+	case len(found.Rivals) > 0:
+		if r.found.Swap(found) == nil {
+			r.logger.Error("there are two clusters", "error", found)
+		}
+	case r.found.Swap(nil) != nil:
+		r.logger.Info("no listed node answers for another cluster: this node takes writes again")
+	}
+}
+
+// check fails during a conflict.
+func (r *rivalry) check() Check {
+	if err := r.err(); err != nil {
+		return Check{"cluster", false, err.Error()}
+	}
+	return Check{"cluster", true, "no conflict with another cluster"}
+}
+
+// newRivalry returns the part of a node whose Raft has started. It has looked once, so that no write comes first.
+func newRivalry(ctx context.Context, n *Node) (*rivalry, error) {
+	r := &rivalry{greeter: n.greeter, raft: n.raft, logger: n.logger}
+	alone, err := wasAlwaysAlone(n)
+	if err != nil || !alone || len(n.cfg.Bootstrap) < 2 {
+		return r, err
+	}
+	n.logger.Warn("--bootstrap names other nodes, but this node is already a cluster of its own, and the list adds no members. Start the other nodes with --join")
+	r.list = n.cfg.Bootstrap
+	r.look(ctx)
+	return r, nil
+}
+
+// wasAlwaysAlone reports whether the node has created its cluster alone, and never had another member. The log shows
+// this only until the node changes its address, so the directory gets a mark.
+func wasAlwaysAlone(n *Node) (bool, error) {
+	if !isSoleMember(n.raft, n.cfg.NodeID) {
+		return false, datadir.SetAlone(n.cfg.Dir, false)
+	}
+	if datadir.Alone(n.cfg.Dir) {
+		return true, nil
+	}
+	after := uint64(1) // the first configuration
+	newest, err := n.snapshots.Newest()
+	if err != nil || newest != nil && newest.ConfigurationIndex > after {
+		return false, err
+	}
+	if newest != nil {
+		after = newest.Index
+	}
+	for index := n.raft.LastIndex(); index > after; index-- {
+		var l raft.Log
+		if err := n.guard.GetLog(index, &l); err != nil || l.Type == raft.LogConfiguration {
+			return false, err
+		}
+	}
+	return true, datadir.SetAlone(n.cfg.Dir, true)
+}
