@@ -20,6 +20,8 @@ type Cluster struct {
 	// ComparedIndex is the log entry at which the answering node last compared the states of all nodes. 0 means
 	// that it has not compared them yet.
 	ComparedIndex uint64 `json:"comparedIndex,omitempty"`
+	// Node is the id of the answering node. Older versions do not say it.
+	Node string `json:"node,omitempty"`
 }
 
 // ClusterNode is one node of a [Cluster].
@@ -39,6 +41,10 @@ type ClusterNode struct {
 	Version string `json:"version,omitempty"`
 	// HoldsLevel: the node keeps the cluster at its level.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
+	// Instance is a random id that the node gets at each start. It is empty if the node did not say it.
+	Instance string `json:"instance,omitempty"`
+	// AdvertisedRaft is the Raft address that the node's flags give, if it is not the stored one.
+	AdvertisedRaft string `json:"advertisedRaft,omitempty"`
 }
 
 // operator has the calls about the cluster itself: its nodes and its retention.

@@ -2778,6 +2778,7 @@ components:
         clusterId: {type: string}
         leader: {type: string, description: The leader's node id. It is empty while there is no leader.}
         level: {type: integer, format: int32, description: The level of commands that all members support.}
+        node: {type: string, description: The id of the node that has sent this response.}
         comparedIndex: {type: integer, format: int64, description: The log entry at which this node last compared all states.}
         nodes:
           type: array
@@ -2791,6 +2792,8 @@ components:
               role: {type: string, enum: [leader, follower, candidate, stopped, unreachable, stranger]}
               voter: {type: boolean}
               holdsLevel: {type: boolean, description: It runs with --hold-level and keeps the cluster at its level.}
+              instance: {type: string, description: A random id that the node gets at each start. It tells two copies of a node apart.}
+              advertisedRaft: {type: string, description: "The Raft address that the node's flags give, if it is not the stored one."}
               promoting: {type: boolean, description: It gets a vote once it has caught up.}
               appliedIndex: {type: integer, format: int64}
               lag: {type: integer, format: int64, description: The number of committed entries that the node has not applied yet.}

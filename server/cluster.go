@@ -41,9 +41,12 @@ func (c cluster) Members(ctx context.Context) (gateway.Members, error) {
 	if err != nil {
 		return gateway.Members{}, err
 	}
-	m := gateway.Members{ClusterID: s.ClusterID, Leader: s.Leader, Level: uint64(s.Level), ComparedIndex: s.ComparedIndex}
+	m := gateway.Members{ClusterID: s.ClusterID, Leader: s.Leader, Level: uint64(s.Level), ComparedIndex: s.ComparedIndex, Node: c.Status().NodeID}
 	for _, n := range s.Nodes {
-		member := gateway.Member{ID: n.ID, HTTP: n.HTTP, Raft: n.Raft, Role: n.Role, Voter: n.Voter, Promoting: n.Promoting, StateHash: n.StateHash, Version: n.Version, HoldsLevel: n.HoldsLevel}
+		member := gateway.Member{
+			ID: n.ID, HTTP: n.HTTP, Raft: n.Raft, Role: n.Role, Voter: n.Voter, Promoting: n.Promoting, StateHash: n.StateHash,
+			Version: n.Version, HoldsLevel: n.HoldsLevel, Instance: n.Instance, AdvertisedRaft: n.AdvertisedRaft,
+		}
 		if n.AppliedIndex != nil {
 			member.AppliedIndex = *n.AppliedIndex
 		}

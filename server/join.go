@@ -1,10 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/internal/sleep"
@@ -19,23 +23,23 @@ const joinEvery = time.Second
 func (n *Node) join(ctx context.Context) {
 	c := n.cfg
 	trust, err := c.Security.Trust(c.JoinAccess)
-	var cl *client.Client
+	config := client.Config{Servers: c.Join, RetryFor: 5 * time.Second, TLS: trust, Access: c.JoinAccess}
+	var all *client.Client
 	if err == nil {
-		cl, err = client.New(client.Config{Servers: c.Join, RetryFor: 5 * time.Second, TLS: trust, Access: c.JoinAccess})
+		all, err = client.New(config)
 	}
 	if err != nil {
 		n.fail(fmt.Errorf("join: %w", err))
 		return
 	}
-	spec := client.NewNode{ID: c.ID, Raft: c.AdvertiseRaft, HTTP: c.AdvertiseHTTP, Voter: !c.NonVoter}
+	warnings := rate.Sometimes{First: 5, Interval: waitingEvery} // an outdated list can stay for ever
 	for ctx.Err() == nil {
-		err := n.joinOnce(ctx, cl, spec)
+		final, err := n.joinOnce(ctx, all, config)
 		if err == nil {
 			c.log.Info("joined")
 			return
 		}
-		var refusal *client.Problem
-		if errors.As(err, &refusal) && refusal.Status >= 400 && refusal.Status < 500 && refusal.Status != 429 && !errors.Is(err, client.ErrUnavailable) {
+		if final {
 			n.fail(fmt.Errorf("join: %w", err))
 			return
 		}
@@ -43,24 +47,71 @@ func (n *Node) join(ctx context.Context) {
 		if next := c.Advise(err); next != "" {
 			attrs = append(attrs, "next", next)
 		}
-		c.log.Warn("cannot join yet", attrs...)
+		warnings.Do(func() { c.log.Warn("cannot join yet", attrs...) })
 		sleep.For(ctx, joinEvery)
 	}
 }
 
-func (n *Node) joinOnce(ctx context.Context, cl *client.Client, spec client.NewNode) error {
-	cluster, err := cl.Cluster(ctx)
-	var refusal *client.Problem
-	if errors.As(err, &refusal) && refusal.Code == "forbidden" {
-		err = nil // a key with operate can add nodes, but not see them. The leader compares the clusters, too
-	}
+// joinOnce makes one attempt. final says that the node must stop. The addresses of a member can be out of date, so
+// only its own cluster can stop it.
+func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.Config) (final bool, err error) {
+	c, mine := n.cfg, n.raft.Status().ClusterID
+	peers, err := n.raft.Peers()
 	if err != nil {
-		return err
+		return false, err
 	}
-	if mine := n.raft.Status().ClusterID; mine != "" && cluster.ClusterID != "" && mine != cluster.ClusterID {
-		return &client.Problem{Status: 409, Code: "node_refused",
-			Detail: fmt.Sprintf("this node's data is of cluster %s, but the cluster to join is %s", mine, cluster.ClusterID)}
+	member := mine != "" && len(peers) > 0
+	targets, foreign := sortTargets(all.ClusterViews(ctx), mine)
+	switch {
+	case foreign != nil && (!member || len(targets) == 0):
+		return !member && mine != "", foreign
+	case len(targets) == 0:
+		if _, err := all.Cluster(ctx); err != nil && !isForbidden(err) { // it waits for a moment, and names the clearest cause
+			return !member && isRefusal(err), err
+		}
+		return false, errors.New("the cluster has only just begun to answer")
 	}
-	_, err = cl.AddNode(ctx, spec)
-	return err
+	config.Servers = targets
+	cl, err := client.New(config)
+	if err == nil {
+		_, err = cl.AddNode(ctx, client.NewNode{ID: c.ID, Raft: c.AdvertiseRaft, HTTP: c.AdvertiseHTTP, Voter: !c.NonVoter})
+	}
+	return isRefusal(err), err
+}
+
+// sortTargets returns the servers through which a node of the cluster mine can join, first those that know a leader. An
+// empty node has no cluster. foreign describes a server of another cluster.
+func sortTargets(views []client.ClusterView, mine string) (targets []string, foreign error) {
+	wanted := mine
+	for _, v := range views {
+		theirs := v.Cluster.ClusterID
+		wanted = cmp.Or(wanted, theirs)
+		switch {
+		case isForbidden(v.Err):
+			targets = append(targets, v.Server)
+		case v.Err != nil:
+		case theirs != "" && theirs != wanted && mine == "":
+			foreign = fmt.Errorf("--join names nodes of two clusters, %s and %s: run runlog doctor with all addresses", wanted, theirs)
+		case theirs != "" && theirs != wanted:
+			foreign = fmt.Errorf("this node's data is of cluster %s, but the cluster to join is %s. Clusters are never merged. Check --data and --join. "+
+				"To give up the writes of this node's cluster, keep its data directory as a backup, and start the node on an empty one", mine, theirs)
+		case v.Cluster.Leader != "":
+			targets = slices.Insert(targets, 0, v.Server)
+		default:
+			targets = append(targets, v.Server)
+		}
+	}
+	return targets, foreign
+}
+
+// isForbidden reports whether the cluster knows the key, but does not describe itself. A key with operate can still add nodes.
+func isForbidden(err error) bool {
+	p, ok := errors.AsType[*client.Problem](err)
+	return ok && p.Code == "forbidden"
+}
+
+// isRefusal reports whether a node has rejected a request, and would reject it again.
+func isRefusal(err error) bool {
+	p, ok := errors.AsType[*client.Problem](err)
+	return ok && p.Status >= 400 && p.Status < 500 && p.Status != 429 && !errors.Is(err, client.ErrUnavailable)
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/runlog/runlog/internal/address"
 	"github.com/runlog/runlog/internal/sleep"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
@@ -20,17 +21,22 @@ const (
 	waitingEvery = time.Minute
 )
 
+// reportOtherAddress warns if the other members know this node at another address than at. It can then look healthy while
+// it leads, but no other leader reaches it. A node without other members stores its new address itself.
+func reportOtherAddress(self, at string, members []datadir.Member, log *slog.Logger) {
+	i := slices.IndexFunc(members, func(m datadir.Member) bool { return m.ID == self })
+	if len(members) > 1 && i >= 0 && members[i].Raft != at && !address.Any(at) {
+		log.Warn("the other nodes know this one at another address. Use that address, or start the node with --join instead of --bootstrap. "+
+			"If this directory is a copy of a running node, stop this process", "known", members[i].Raft, "now", at)
+	}
+}
+
 // reportNoLeader logs which members cannot be reached while the node knows no leader. For example, the first
-// node of a new cluster waits for the others, and the operator should see for which ones. at is this node's address for
-// the others. If they know another one, the node will never have a leader.
-func reportNoLeader(ctx context.Context, self, at string, members []datadir.Member, led func() bool, log *slog.Logger) {
+// node of a new cluster waits for the others, and the operator should see for which ones.
+func reportNoLeader(ctx context.Context, self string, members []datadir.Member, led func() bool, log *slog.Logger) {
 	for wait := waitingAfter; ; wait = waitingEvery {
 		if sleep.For(ctx, wait) != nil || led() {
 			return
-		}
-		if i := slices.IndexFunc(members, func(m datadir.Member) bool { return m.ID == self }); i >= 0 && members[i].Raft != at {
-			log.Warn("no leader yet: the other nodes know this one at another address. Use that address, or let the node join the cluster instead of bootstrapping it. If this directory is a copy, delete it: its original may be running",
-				"known", members[i].Raft, "now", at)
 		}
 		if silent := unreachable(ctx, self, members); len(silent) > 0 && ctx.Err() == nil {
 			log.Warn("no leader yet: a majority of the members must run, and these cannot be reached", "members", strings.Join(silent, ", "))

@@ -7,7 +7,6 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/runlog/runlog/internal/freeport"
 	"github.com/runlog/runlog/raftlog/datadir"
@@ -16,15 +15,18 @@ import (
 // TestOtherAddress: a node that the others know at another address says so, because it will never have a leader.
 func TestOtherAddress(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	members := []datadir.Member{{ID: "n1", Raft: "a:1"}, {ID: "n2", Raft: "b:1"}}
+	for _, c := range []struct {
+		at      string
+		members int
+		warns   bool
+	}{{"a:2", 2, true}, {"a:1", 2, false}, {"a:2", 1, false}} {
 		var log bytes.Buffer
-		asked := 0
-		led := func() bool { asked++; return asked > 1 }
-		reportNoLeader(t.Context(), "n1", "a:2", []datadir.Member{{ID: "n1", Raft: "a:1"}}, led, slog.New(slog.NewTextHandler(&log, nil)))
-		if !strings.Contains(log.String(), "known=a:1 now=a:2") {
-			t.Errorf("the log has %q", log.String())
+		reportOtherAddress("n1", c.at, members[:c.members], slog.New(slog.NewTextHandler(&log, nil)))
+		if strings.Contains(log.String(), "known=a:1 now="+c.at) != c.warns {
+			t.Errorf("%+v: the log has %q", c, log.String())
 		}
-	})
+	}
 }
 
 // TestUnreachable: exactly the members that accept no connection are returned.

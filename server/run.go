@@ -82,8 +82,11 @@ func (n *Node) run(ctx context.Context) error {
 	if len(known) == 0 {
 		known = RaftMembers(c.Bootstrap)
 	}
+	if len(c.Join) == 0 {
+		reportOtherAddress(c.ID, c.AdvertiseRaft, known, c.log)
+	}
 	work.Go(func() {
-		reportNoLeader(ctx, c.ID, c.AdvertiseRaft, known, func() bool { return n.raft.Status().LeaderID != "" }, c.log)
+		reportNoLeader(ctx, c.ID, known, func() bool { return n.raft.Status().LeaderID != "" }, c.log)
 	})
 	full := make(chan struct{})
 	work.Go(func() {

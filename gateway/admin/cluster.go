@@ -42,6 +42,8 @@ type Members struct {
 	Nodes     []Member `json:"nodes"`
 	// ComparedIndex is the log entry at which the answering node last compared all states.
 	ComparedIndex uint64 `json:"comparedIndex,omitempty"`
+	// Node is the id of the answering node.
+	Node string `json:"node,omitempty"`
 }
 
 // Member is one node of [Members].
@@ -59,6 +61,10 @@ type Member struct {
 	Version   string `json:"version,omitempty"` // of its build, for people
 	// HoldsLevel: the node keeps the cluster at its level.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
+	// Instance is a random id that the node gets at each start. It is empty if the node did not say it.
+	Instance string `json:"instance,omitempty"`
+	// AdvertisedRaft is the Raft address that the node's flags give, if it is not the stored one.
+	AdvertisedRaft string `json:"advertisedRaft,omitempty"`
 }
 
 // getCluster is GET /v1/cluster.

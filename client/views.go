@@ -1,0 +1,36 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"sync"
+)
+
+// ClusterView is what one server says about its cluster.
+type ClusterView struct {
+	Server  string // its URL
+	Cluster Cluster
+	Err     error // why it has not answered
+}
+
+// ClusterViews asks each server once, all at the same time. The views have the order of [Config.Servers]. They differ if a
+// node is cut off, was removed, or belongs to another cluster.
+func (c *operator) ClusterViews(ctx context.Context) []ClusterView {
+	views := make([]ClusterView, len(c.all))
+	var requests sync.WaitGroup
+	for i, server := range c.all {
+		view := &views[i]
+		view.Server = server.String()
+		requests.Go(func() {
+			a, f := c.try(ctx, uint32(i), &call{method: http.MethodGet, path: "/v1/cluster", repeatable: true}, c.attempt)
+			if f != nil {
+				view.Err = c.withProxy(uint32(i), f.err)
+				return
+			}
+			view.Err = json.Unmarshal(a.body, &view.Cluster)
+		})
+	}
+	requests.Wait()
+	return views
+}
