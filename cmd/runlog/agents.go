@@ -125,7 +125,7 @@ func (c *pauseTarget) set(ctx context.Context, t *cli.Terminal, paused bool) err
 	if c.All == (c.Agent != nil) {
 		return cli.UsageError("name one agent, or use --all")
 	}
-	cl, err := c.Connect(ctx, t)
+	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (c *agentsSetCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	default:
 		patch.Concurrency = &n
 	}
-	cl, err := c.Connect(ctx, t)
+	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return err
 	}

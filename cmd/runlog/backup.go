@@ -111,7 +111,7 @@ func (c *backupCmd) save(t *cli.Terminal, write func(io.Writer) error) (err erro
 }
 
 func (c *backupCmd) fromNode(ctx context.Context, t *cli.Terminal, w io.Writer) error {
-	cl, err := c.Connect(ctx, t)
+	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return err
 	}

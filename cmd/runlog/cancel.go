@@ -64,7 +64,7 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.Check(c.RunID != "", c.query() != event.RunQuery{}); err != nil {
 		return err
 	}
-	cl, err := c.Connect(ctx, t)
+	cl, err := c.ConnectToOne(ctx, t)
 	switch {
 	case err != nil:
 		return err

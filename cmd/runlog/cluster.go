@@ -4,16 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"text/tabwriter"
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/census"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/cmd/runlog/internal/doctor"
 )
 
 // clusterCmd groups the commands for the cluster itself.
 type clusterCmd struct {
-	Status    clusterStatusCmd    `cmd:"" help:"Print the nodes and the log entries that each has applied."`
+	Status    clusterStatusCmd    `cmd:"" help:"Print the nodes, the log entries that each has applied, and the level."`
 	Add       clusterAddCmd       `cmd:"" help:"Add a node to the cluster."`
 	Remove    clusterRemoveCmd    `cmd:"" help:"Remove a node from the cluster."`
 	Transfer  clusterTransferCmd  `cmd:"" help:"Transfer the leadership to another node."`
@@ -28,19 +31,41 @@ type clusterStatusCmd struct {
 	Output string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 
-// Run prints one line per node.
+// Run prints the most current view of the cluster. It fails if the addresses belong to different clusters.
 func (c *clusterStatusCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
-	cluster, err := cl.Cluster(ctx)
+	views, err := census.Take(ctx, cl)
 	if err != nil {
 		return err
 	}
+	cluster := views.Best("").Cluster
 	if c.Output == "json" {
-		return cli.PrintJSON(t.Out, cluster)
+		err = cli.PrintJSON(t.Out, cluster)
+	} else {
+		err = printCluster(t, &cluster)
 	}
+	if split := views.Split(); split != nil {
+		return split
+	}
+	if cluster.Leader == "" {
+		fmt.Fprintln(t.Err, "warning: no node that answers knows a leader, so this view can be out of date")
+	}
+	var report doctor.Report
+	doctor.Views(&report, views, &cluster, doctor.Warning)
+	if !slices.Equal(c.Server, cli.DevServers) {
+		doctor.Failures(&report, views.Failed, &cluster)
+	}
+	for _, f := range report.Findings {
+		fmt.Fprintf(t.Err, "warning: %s\n", cli.OneLine(f.Subject+": "+f.Text))
+	}
+	return err
+}
+
+// printCluster prints one line per node.
+func printCluster(t *cli.Terminal, cluster *client.Cluster) error {
 	leader := cluster.Leader
 	if leader == "" {
 		leader = "none"
@@ -54,12 +79,13 @@ func (c *clusterStatusCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := tw.Flush(); err != nil {
 		return err
 	}
+	fmt.Fprintf(t.Out, "\nlevel %d\n", cluster.Level)
 	for _, n := range cluster.Nodes {
 		if n.HoldsLevel {
 			fmt.Fprintf(t.Out, "%s holds the cluster at level %d. To finish an upgrade, restart it without --hold-level.\n", n.ID, cluster.Level)
 		}
 	}
-	printStates(t, &cluster)
+	printStates(t, cluster)
 	return nil
 }
 
@@ -85,7 +111,7 @@ type clusterTransferCmd struct{ cli.Connection }
 
 // Run sends the request and waits until another node leads.
 func (c *clusterTransferCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Connect(ctx, t)
+	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -134,7 +160,7 @@ func nextLeader(ctx context.Context, cl *client.Client, old string) (string, err
 // clientWithLeader returns a client when there is a leader. Only the leader can change the members. Without a
 // leader such a request would end with an unknown outcome.
 func clientWithLeader(ctx context.Context, t *cli.Terminal, c *cli.Connection) (*client.Client, error) {
-	cl, err := c.Connect(ctx, t)
+	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return nil, err
 	}

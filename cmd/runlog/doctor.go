@@ -38,7 +38,7 @@ func (c *doctorCmd) Run(ctx context.Context, t *cli.Terminal, all *commandLine) 
 			if e.Access != nil {
 				return cli.UsageError(cli.NoServers)
 			}
-			e.Servers = cli.DevServers
+			e.Servers, e.Implied = cli.DevServers, true
 		}
 	} else if err := node.examine(ctx, &e); err != nil {
 		return err

@@ -41,7 +41,7 @@ func (c *eraseCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		job.Confirm = func(question string) (bool, error) { return t.Confirm(ctx, question) }
 	}
 	var err error
-	if job.Client, err = c.Connect(ctx, t); err != nil {
+	if job.Client, err = c.ConnectToOne(ctx, t); err != nil {
 		return err
 	}
 	for _, server := range c.Server {

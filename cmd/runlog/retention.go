@@ -32,7 +32,7 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if _, err := c.change(event.Retention{}); err != nil {
 		return err // check the flags before the first request
 	}
-	cl, err := c.Connect(ctx, t)
+	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return err
 	}

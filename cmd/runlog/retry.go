@@ -44,7 +44,7 @@ func (c *retryCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.Check(len(c.Runs) > 0, filtered); err != nil {
 		return err
 	}
-	cl, err := c.Connect(ctx, t)
+	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return err
 	}

@@ -134,7 +134,11 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if errors.As(err, new(*server.StartError)) {
 		what = "start failed"
 	}
-	log.Error(what, "error", withFlags(err))
+	attrs := []any{"error", withFlags(err)}
+	if lacksOnlyLog(c.Data, err) {
+		attrs = append(attrs, "next", withoutLogAdvice)
+	}
+	log.Error(what, attrs...)
 	return cli.ErrReported
 }
 

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/census"
 	"github.com/runlog/runlog/event"
 )
 
@@ -45,6 +47,16 @@ var Latest = client.Read{Linearizable: true}
 // Connect returns a client that begins at a node that is up to date. If it finds only others, it warns.
 func (c *Connection) Connect(ctx context.Context, t *Terminal) (*client.Client, error) {
 	return c.ConnectPatiently(ctx, t, 0)
+}
+
+// ConnectToOne is like [Connection.Connect] for a command about the whole cluster. It fails if the given addresses belong to
+// different clusters, because the command would succeed and miss one of them.
+func (c *Connection) ConnectToOne(ctx context.Context, t *Terminal) (*client.Client, error) {
+	cl, err := c.Connect(ctx, t)
+	if err == nil && len(c.Server) > 1 && !slices.Equal(c.Server, DevServers) {
+		err = census.RequireOne(ctx, cl)
+	}
+	return cl, err
 }
 
 // ConnectPatiently is like [Connection.Connect], but the client retries for d.

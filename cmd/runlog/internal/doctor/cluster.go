@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/internal/webproxy"
 )
 
 // Cluster checks the cluster as one of its nodes sees it: its leader, its nodes, and the addresses that they tell to
@@ -19,7 +20,8 @@ import (
 func Cluster(r *Report, c *client.Cluster, starting string) {
 	outage := outageLevel(c, starting)
 	if c.Leader == "" {
-		r.add(outage, "leader", "start a majority of the nodes, then run: runlog cluster status", "the cluster has no leader, so nothing can be written")
+		r.add(outage, "leader", "start a majority of the nodes, then run: runlog cluster status",
+			"the cluster has no leader, as far as the nodes that answer know. Nothing can be written through them")
 	} else {
 		r.ok("leader", "%s leads cluster %s", c.Leader, c.ClusterID)
 	}
@@ -30,7 +32,12 @@ func Cluster(r *Report, c *client.Cluster, starting string) {
 		case n.Role == "unreachable" && n.ID != starting:
 			r.add(outage, subject, "on "+n.ID+": sudo systemctl status runlog", "does not answer the other nodes at %s", n.Raft)
 		case n.Role == "stranger":
-			r.add(Problem, subject, "runlog cluster remove "+n.ID, "answers with another data directory than the cluster knows")
+			r.add(Problem, subject, "check its --data. If the right directory is lost: runlog cluster remove "+n.ID+", then start it with --join",
+				"answers with another data directory than the cluster knows")
+		}
+		if n.AdvertisedRaft != "" && len(c.Nodes) > 1 {
+			// A name and its IP address both work. If the stored one does not, the views of the other nodes show a problem.
+			otherAddress(r, Warning, n.ID, n.Raft, n.AdvertisedRaft)
 		}
 		if n.HoldsLevel {
 			r.add(Warning, subject, "to finish an upgrade, restart it without --hold-level", "holds the cluster at level %d", c.Level)
@@ -45,8 +52,23 @@ func Cluster(r *Report, c *client.Cluster, starting string) {
 			r.add(Warning, subject, "start it with --advertise-http HOST:PORT", "its address for clients is %s, which leads every machine to itself", n.HTTP)
 		}
 	}
+	quorum(r, c)
 	if len(hashes) > 1 {
 		r.add(Problem, "state", "runlog cluster status", "the states of the nodes differ at entry %d", c.ComparedIndex)
+	}
+}
+
+// quorum warns if the cluster has several nodes, but cannot lose one of its voters.
+func quorum(r *Report, c *client.Cluster) {
+	voters := 0
+	for _, n := range c.Nodes {
+		if n.Voter {
+			voters++
+		}
+	}
+	if len(c.Nodes) > 1 && voters < 3 {
+		r.add(Warning, "quorum", "add nodes with --join and without --no-voter, and wait until three of them vote",
+			"the cluster has %s, so writes stop if one voter stops", number(voters, "voter"))
 	}
 }
 
@@ -76,6 +98,7 @@ var nextStep = map[string]string{
 	"leader":     "start a majority of the nodes, then run: runlog cluster status",
 	"caughtUp":   "wait, then run: runlog cluster status",
 	"forwarding": "allow connections from this node to the Raft address of the leader, which \"runlog cluster status\" shows",
+	"cluster":    "follow this message, or see \"Two clusters\" in the guide to repairs",
 	"disk":       "df -h",
 	"store":      "journalctl -u runlog",
 	"member":     "start the node with --join, or stop it",
@@ -96,7 +119,9 @@ func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage L
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+"/readyz", nil)
 	var resp *http.Response
 	if err == nil {
-		resp, err = hc.Do(req)
+		if resp, err = hc.Do(req); err != nil {
+			err = webproxy.Explain(err, req.URL)
+		}
 	}
 	if plain, ok := strings.CutPrefix(url, "https"); ok && errors.Is(err, http.ErrSchemeMismatch) {
 		Ready(ctx, r, hc, "http"+plain, outage) // a proxy in front of the node provides TLS

@@ -76,6 +76,10 @@ func DataDir(r *Report, dir, nodeID, logStore string) {
 		if note != nil {
 			reason = fmt.Sprintf("the %s is damaged: %s", note.Part, note.Reason)
 		}
+		if len(datadir.ReadCluster(dir).Members) == 1 {
+			r.add(Problem, subject, "copy the directory, start the node, and follow the advice in its log", "%s. No other node has the data", reason)
+			return
+		}
 		r.add(Warning, subject, "sudo systemctl restart runlog", "%s. The next start replaces it with data of the other nodes", reason)
 		return
 	}

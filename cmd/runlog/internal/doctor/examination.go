@@ -1,21 +1,15 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/bench"
-	"github.com/runlog/runlog/cmd/runlog/internal/cli"
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/address"
 	"github.com/runlog/runlog/internal/dirlock"
 	"github.com/runlog/runlog/internal/diskspace"
@@ -32,7 +26,11 @@ type Examination struct {
 	Servers  []string       // URLs of nodes. If it is empty, Node sets it
 	Access   *client.Access // nil: no credential
 	Starting string         // the id of a node that is checked before its start, or ""
-	trust    *tls.Config    // nil: from Access, or the default
+	// Implied says that the servers are defaults, or come from a list that can be out of date. So some need not answer.
+	Implied bool
+
+	clusterID string      // of the examined node, or ""
+	trust     *tls.Config // nil: from Access, or the default
 }
 
 // Node examines the machine and the data of a node, and greets the other members. unusable is why the node cannot use
@@ -62,23 +60,12 @@ func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error
 		Certificates(r, c.Security.Folder.Expires(), time.Now())
 		certifiedHost(r, c)
 	}
-	known, silence := datadir.ReadCluster(c.Dir), Problem
-	self := known.Members
-	if len(known.Members) == 0 {
-		known.Members, silence = server.RaftMembers(c.Bootstrap), Warning
-	}
-	mine := raftlog.Greeting{NodeID: c.ID, ClusterID: known.ClusterID, Version: c.Version}
-	if id, err := datadir.Read(c.Dir); err == nil {
-		mine.DirID = id.DirID
-	}
-	if len(c.Join) == 0 {
-		Self(ctx, r, mine, self, c.AdvertiseRaft, running, raftlog.Meet(c.Security.Between()))
-	}
-	Peers(ctx, r, mine, known.Members, silence, raftlog.Meet(c.Security.Between()))
+	e.membership(ctx, c, running)
 
 	if len(e.Servers) > 0 {
 		return
 	}
+	e.Implied = true
 	scheme := "http://"
 	if https {
 		scheme = "https://"
@@ -86,12 +73,39 @@ func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error
 	if running {
 		e.Servers = append(e.Servers, scheme+reachable(c.HTTPAddr))
 	}
+	stored := datadir.ReadCluster(c.Dir).Members
 	for _, m := range c.Bootstrap {
-		if m.ID != c.ID {
+		outdated := len(stored) > 1 && !slices.Contains(stored, datadir.Member{ID: m.ID, Raft: m.Raft})
+		if m.ID != c.ID && !outdated {
 			e.Servers = append(e.Servers, scheme+m.HTTP)
 		}
 	}
 	e.Servers = append(e.Servers, c.Join...)
+}
+
+// membership compares the node's flags with its stored membership, and with what the other nodes say.
+func (e *Examination) membership(ctx context.Context, c *server.Config, running bool) {
+	r, known, meet := &e.Report, datadir.ReadCluster(c.Dir), raftlog.Meet(c.Security.Between())
+	e.clusterID = known.ClusterID
+	mine := raftlog.Greeting{NodeID: c.ID, ClusterID: known.ClusterID, Version: c.Version}
+	if id, err := datadir.Read(c.Dir); err == nil {
+		mine.DirID = id.DirID
+	}
+	if len(c.Join) == 0 {
+		Self(ctx, r, mine, known.Members, c.AdvertiseRaft, running, meet)
+	}
+	switch listed := server.RaftMembers(c.Bootstrap); {
+	case len(known.Members) == 0:
+		Peers(ctx, r, mine, listed, Warning, meet)
+	case len(known.Members) == 1 && len(listed) > 1:
+		r.add(Warning, "--bootstrap", "start the other nodes on empty directories with --join URL, and remove them from this list",
+			"%s is already a cluster of its own, and the list adds no members", c.ID)
+		if datadir.Alone(c.Dir) {
+			Peers(ctx, r, mine, listed, Warning, meet)
+		}
+	default:
+		Peers(ctx, r, mine, known.Members, Problem, meet)
+	}
 }
 
 // certifiedHost warns if clients will reject the node's certificate because it is for other addresses.
@@ -105,74 +119,6 @@ func certifiedHost(r *Report, c *server.Config) {
 			Level: Warning, Subject: "certificates", Text: "clients cannot connect to " + host + ": " + err.Error(),
 			Next: "runlog secure pki --node " + c.ID + "=" + c.AdvertiseHTTP + ", then copy the new folder to the node",
 		})
-	}
-}
-
-// Cluster examines the cluster through the first node that answers, and then every node. silence is the level of the
-// finding that none answers.
-func (e *Examination) Cluster(ctx context.Context, silence Level) {
-	if len(e.Servers) == 0 {
-		return
-	}
-	e.Servers = cli.PreferTLS(e.Servers, e.Access)
-	ownFolder := e.trust != nil
-	if e.trust == nil && e.Access != nil && e.Access.CA != "" {
-		var err error
-		if e.trust, err = client.TrustCA(e.Access.CA); err != nil {
-			e.Report.Findings = append(e.Report.Findings, Finding{
-				Level: Problem, Subject: "--access", Text: err.Error(), Next: "create the file again: runlog secure pki",
-			})
-			return
-		}
-	}
-	cl, err := client.New(client.Config{Servers: e.Servers, RetryFor: 3 * time.Second, TLS: e.trust, Access: e.Access})
-	var cluster client.Cluster
-	if err == nil {
-		cluster, err = cl.Cluster(ctx)
-	}
-	if err != nil {
-		next := cli.Distrust(err)
-		var answer *client.Problem
-		switch {
-		case next != "" || !errors.As(err, &answer) || answer.Status >= 500:
-		case answer.Code == "forbidden":
-			next = "the nodes run, but this key may not see the cluster. Use a key with observe: runlog key create doctor --may observe -o doctor.json"
-		default:
-			next = "a server answers, but rejects the request. Check that this is the address of a node: curl -v " + e.Servers[0] + "/v1/cluster"
-		}
-		if ownFolder && errors.As(err, new(x509.UnknownAuthorityError)) {
-			silence, next = Problem, "--secure must name a folder that belongs to the same cluster as those of the other nodes. Copy the right one to this node"
-		}
-		e.Report.Findings = append(e.Report.Findings, Finding{
-			Level: silence, Subject: "cluster", Text: err.Error(),
-			Next: cmp.Or(next, "start the nodes, or name one: runlog doctor --server URL. On this machine: runlog dev"),
-		})
-		return
-	}
-	Cluster(&e.Report, &cluster, e.Starting)
-	if cluster.Leader != "" {
-		askArchive(ctx, &e.Report, cl)
-	}
-	if cluster.Leader != "" && event.Level(cluster.Level) >= event.LevelJobs {
-		askPauses(ctx, &e.Report, cl)
-	}
-	scheme, _, _ := strings.Cut(e.Servers[0], "://")
-	urls := slices.Clone(e.Servers[:1])
-	if len(cluster.Nodes) > 0 {
-		urls = urls[:0]
-	}
-	for _, n := range cluster.Nodes {
-		if n.Role != "unreachable" && n.HTTP != "" && !address.Any(n.HTTP) {
-			urls = append(urls, scheme+"://"+n.HTTP)
-		}
-	}
-	transport := &http.Transport{TLSClientConfig: e.trust, Proxy: http.ProxyFromEnvironment}
-	defer transport.CloseIdleConnections()
-	for _, url := range urls {
-		Ready(ctx, &e.Report, &http.Client{Transport: transport}, url, outageLevel(&cluster, e.Starting))
-		if cluster.Leader != "" {
-			askNodeArchive(ctx, &e.Report, client.Config{Servers: []string{url}, RetryFor: time.Second, TLS: e.trust, Access: e.Access})
-		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/runlog/runlog/cmd/runlog/internal/census"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
@@ -42,7 +43,6 @@ func Peers(ctx context.Context, r *Report, mine raftlog.Greeting, members []data
 	}
 }
 
-// peer reports the answer of one member.
 // Self checks the address at which the other nodes know this one. running says that a process uses this node's data
 // directory, and at is the address that the configuration gives the node. If a node answers at the known address although
 // nothing uses the directory, that node uses another copy of it.
@@ -56,22 +56,24 @@ func Self(ctx context.Context, r *Report, mine raftlog.Greeting, members []datad
 		ctx, cancel := context.WithTimeout(ctx, peerPatience)
 		defer cancel()
 		if answer, err := meet(ctx, known, mine); err == nil && answer.NodeID == mine.NodeID {
-			r.add(Problem, subject, "delete this copy, or stop the other node for ever",
+			r.add(Problem, subject, "do not start this copy, because it lacks the newer writes. To move the node, stop it first, and copy its directory again",
 				"%s is running already at %s, with another copy of this data directory", mine.NodeID, known)
 			return
 		}
 	}
-	if known != at {
+	if known != at && len(members) == 1 {
+		r.ok(subject, "its address changes from %s to %s. The only member stores that when it starts", known, at)
+	} else if known != at {
 		level := Problem
 		_, was, _ := net.SplitHostPort(known)
 		if _, now, _ := net.SplitHostPort(at); now == was {
 			level = Warning // both hosts can lead to this machine
 		}
-		r.add(level, subject, "use the old address, or start the node with --join URL instead of --bootstrap, so that the cluster learns the new one",
-			"the other nodes know it at %s, and the configuration has %s", known, at)
+		otherAddress(r, level, mine.NodeID, known, at)
 	}
 }
 
+// peer reports the answer of one member.
 func peer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error, mine raftlog.Greeting, silence Level) {
 	subject := "node " + m.ID
 	host, port, _ := net.SplitHostPort(m.Raft)
@@ -96,6 +98,10 @@ func peer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error, mine 
 	case theirs.Stranger:
 		r.add(Problem, subject, "check --data. If the right directory is lost: runlog cluster remove "+mine.NodeID+", then start with --join",
 			"%s rejects this node, because the cluster knows %s with another data directory", m.ID, mine.NodeID)
+	case theirs.ClusterID != "" && mine.ClusterID != "" && theirs.ClusterID != mine.ClusterID:
+		r.add(Problem, subject, census.SplitAdvice, "%s and %s belong to different clusters: %s", m.ID, mine.NodeID, theirs.Refused)
+	case theirs.ClusterID != "" && mine.ClusterID == "" && theirs.Opened && !theirs.Known:
+		r.add(Problem, subject, "start this node with --join URL instead of --bootstrap", "%s has cluster %s already, and %s is not in it", m.ID, theirs.ClusterID, mine.NodeID)
 	case theirs.Refused != "":
 		r.add(Problem, subject, "runlog cluster status", "%s rejects this node: %s", m.ID, theirs.Refused)
 	case theirs.Version != "" && theirs.Version != mine.Version:

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/address"
+	"github.com/runlog/runlog/internal/dirlock"
+	"github.com/runlog/runlog/raftlog/damage"
+	"github.com/runlog/runlog/raftlog/datadir"
+	"github.com/runlog/runlog/raftlog/offline"
+	"github.com/runlog/runlog/raftlog/repair"
+)
+
+// clusterRecoverCmd makes a new cluster from one stopped node.
+type clusterRecoverCmd struct {
+	ID   string `help:"The node's id." type:"word" required:"" placeholder:"n1"`
+	Data string `help:"Directory of the stopped node's data." required:"" placeholder:"DIR"`
+	Raft string `help:"The node's address for other nodes, the same as its serve --raft." type:"word" default:"127.0.0.1:5437" placeholder:"HOST:PORT"`
+	Yes  bool   `help:"Confirm that the other nodes are lost and will never be started again." required:""`
+
+	WithoutLog bool `help:"Delete the node's damaged log, and continue with its state. Writes that were only in the log are lost, so copy the directory first."`
+}
+
+// Run checks the node's state, changes its log, and prints the next steps.
+func (c *clusterRecoverCmd) Run(ctx context.Context, t *cli.Terminal) error {
+	if err := address.Check(c.Raft); err != nil {
+		return cli.UsageError("--raft " + err.Error())
+	}
+	lock, err := dirlock.TakeStopped(c.Data)
+	if err != nil {
+		return err
+	}
+	defer lock.Release()
+	state, err := stored.VerifyState(ctx, filepath.Join(c.Data, "state"))
+	if err != nil {
+		return err
+	}
+	id := datadir.NewID()
+	last, kept, err := c.refound(id, state)
+	if err == nil {
+		err = datadir.Origin{ClusterID: id, From: state.ClusterID, Index: last, Recovered: true}.Write(c.Data)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(t.Out, "node %s is a cluster of its own: %s, was %s. %s\n", cli.OneLine(c.ID), id, cli.OneLine(state.ClusterID), kept)
+	fmt.Fprintln(t.Out, "Start it as before, then start new nodes on empty directories with --join.")
+	return nil
+}
+
+// refound changes the node's log. It returns the last entry of the old cluster that stays, and a sentence about it.
+func (c *clusterRecoverCmd) refound(clusterID string, state stored.Report) (last uint64, kept string, err error) {
+	if c.WithoutLog {
+		err = offline.RecoverWithoutLog(c.Data, c.ID, c.Raft, clusterID, state.Index, state.Term)
+		return state.Index, fmt.Sprintf("Its state up to entry %d is kept. Any later entries are lost.", state.Index), err
+	}
+	// With a damaged log, the recovered node could not start.
+	if _, err := offline.Verify(c.Data, &state.Index); errors.Is(err, damage.ErrLog) {
+		return 0, "", fmt.Errorf("%w. %s", err, withoutLogAdvice)
+	}
+	last, err = offline.Recover(c.Data, c.ID, c.Raft, clusterID)
+	return last, fmt.Sprintf("Its log of %d entries is kept (%d of them are in its state).", last, state.Index), err
+}
+
+// withoutLogAdvice is for a node whose log, or term and vote, nobody can replace.
+const withoutLogAdvice = "If no other node has the data, copy the data directory as a backup. " +
+	"Then \"runlog cluster recover --without-log\" continues with the node's state. It loses the writes that were only in the log"
+
+// lacksOnlyLog reports whether that advice fits the error with which a node has stopped.
+func lacksOnlyLog(dir string, err error) bool {
+	note, _ := damage.Noted(dir) // without a note, there is no advice
+	return errors.Is(err, damage.ErrVote) || errors.Is(err, repair.ErrNoPeers) && note != nil && note.Part == damage.Log
+}

@@ -1,0 +1,85 @@
+package census
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/runlog/runlog/client"
+)
+
+// Census has the views of all servers of a client.
+type Census struct {
+	Answers []client.ClusterView
+	Failed  []client.ClusterView
+}
+
+// Take asks each server. If none answers, it retries as long as the client does, and then returns the client's error.
+func Take(ctx context.Context, cl *client.Client) (Census, error) {
+	c := Of(cl.ClusterViews(ctx))
+	if len(c.Answers) > 0 {
+		return c, nil
+	}
+	if _, err := cl.Cluster(ctx); err != nil {
+		return c, err
+	}
+	if c = Of(cl.ClusterViews(ctx)); len(c.Answers) == 0 {
+		return c, c.Failed[0].Err
+	}
+	return c, nil
+}
+
+// Of sorts views into answers and failures.
+func Of(views []client.ClusterView) (c Census) {
+	for _, v := range views {
+		if v.Err == nil {
+			c.Answers = append(c.Answers, v)
+		} else {
+			c.Failed = append(c.Failed, v)
+		}
+	}
+	return c
+}
+
+// Best returns the most current view of a cluster: that of its leader, or else of a node that knows the leader, or else
+// of the node that has seen the most entries. If no node answers for clusterID, it takes any cluster. There must be an answer.
+func (c Census) Best(clusterID string) client.ClusterView {
+	return slices.MaxFunc(c.Answers, func(a, b client.ClusterView) int {
+		x, y := &a.Cluster, &b.Cluster
+		return cmp.Or(
+			prefer(clusterID != "" && x.ClusterID == clusterID, clusterID != "" && y.ClusterID == clusterID),
+			prefer(leads(x), leads(y)),
+			prefer(x.Leader != "", y.Leader != ""),
+			cmp.Compare(applied(x), applied(y)),
+		)
+	})
+}
+
+// prefer compares two values, of which true is the larger one.
+func prefer(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// leads reports whether a view is that of a leader.
+func leads(c *client.Cluster) bool { return c.Leader != "" && c.Leader == c.Node }
+
+// applied returns the last entry that the answering node has applied, or 0 if that is unknown.
+func applied(c *client.Cluster) uint64 {
+	self, _ := Member(c, c.Node)
+	return self.AppliedIndex
+}
+
+// Member returns the member of that id in a view.
+func Member(c *client.Cluster, id string) (client.ClusterNode, bool) {
+	i := slices.IndexFunc(c.Nodes, func(n client.ClusterNode) bool { return n.ID == id })
+	if i < 0 {
+		return client.ClusterNode{}, false
+	}
+	return c.Nodes[i], true
+}

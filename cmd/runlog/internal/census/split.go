@@ -1,0 +1,80 @@
+package census
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/runlog/runlog/client"
+)
+
+// SplitError says that the servers do not share one log.
+type SplitError struct{ Finding string }
+
+// SplitAdvice says what to do about a [SplitError].
+const SplitAdvice = "check the addresses. Clusters are never merged: save each one with \"runlog backup --server URL\", because you lose the writes of the one " +
+	"that you give up. Then stop its nodes, move their data directories away, and start them with --join. See \"Two clusters\" in the guide to repairs"
+
+// Error returns the finding and the advice.
+func (e *SplitError) Error() string { return e.Finding + ". Next: " + SplitAdvice }
+
+// RequireOne returns a [SplitError] if two of the client's servers answer for different clusters that have a leader. A
+// change would reach only one of them. It leaves all other errors to the next request.
+func RequireOne(ctx context.Context, cl *client.Client) error {
+	var led Census
+	for _, v := range cl.ClusterViews(ctx) {
+		if v.Cluster.Leader != "" {
+			led.Answers = append(led.Answers, v)
+		}
+	}
+	if split := led.Split(); split != nil {
+		return split
+	}
+	return nil
+}
+
+// Split returns nil if all answers can come from one cluster.
+func (c Census) Split() *SplitError {
+	var ids []string
+	servers := map[string][]string{}
+	for _, v := range c.Answers {
+		if id := v.Cluster.ClusterID; id != "" {
+			if servers[id] = append(servers[id], v.Server); len(servers[id]) == 1 {
+				ids = append(ids, id)
+			}
+		}
+	}
+	if len(ids) > 1 {
+		clusters := make([]string, len(ids))
+		for i, id := range ids {
+			clusters[i] = fmt.Sprintf("cluster %s at %s", id, strings.Join(servers[id], ", "))
+		}
+		return &SplitError{fmt.Sprintf("the addresses belong to %d different clusters: %s", len(ids), strings.Join(clusters, "; "))}
+	}
+	for _, a := range c.Answers {
+		for _, b := range c.Answers {
+			if leadsWithout(&a.Cluster, &b.Cluster) {
+				return &SplitError{fmt.Sprintf("%s and %s belong to different clusters with the same id, and both have a leader. "+
+					"One of them runs on a copy of a data directory", a.Server, b.Server)}
+			}
+		}
+	}
+	return nil
+}
+
+// leadsWithout reports whether both views come from leaders, and the process of b is no member for a. During an election,
+// two members can call themselves the leader for a moment, but they know each other.
+func leadsWithout(a, b *client.Cluster) bool {
+	if !leads(a) || !leads(b) {
+		return false
+	}
+	_, member := Member(a, b.Node)
+	return !member || IsCopy(a, b)
+}
+
+// IsCopy reports whether another process than the sender of view answers for that node in the cluster.
+func IsCopy(cluster, view *client.Cluster) bool {
+	known, _ := Member(cluster, view.Node)
+	self, _ := Member(view, view.Node)
+	return known.Instance != "" && self.Instance != "" && known.Instance != self.Instance
+}

@@ -1,0 +1,140 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/census"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/address"
+)
+
+// Cluster asks all servers, compares their views, and examines every member. silence is the level of the finding that
+// none answers.
+func (e *Examination) Cluster(ctx context.Context, silence Level) {
+	if len(e.Servers) == 0 {
+		return
+	}
+	e.Servers = cli.PreferTLS(e.Servers, e.Access)
+	r, ownFolder := &e.Report, e.trust != nil
+	if e.trust == nil && e.Access != nil && e.Access.CA != "" {
+		var err error
+		if e.trust, err = client.TrustCA(e.Access.CA); err != nil {
+			r.add(Problem, "--access", "create the file again: runlog secure pki", "%v", err)
+			return
+		}
+	}
+	views, err := e.takeCensus(ctx)
+	if ownFolder && errors.As(err, new(x509.UnknownAuthorityError)) {
+		r.add(Problem, "cluster", "--secure must name a folder that belongs to the same cluster as those of the other nodes. Copy the right one to this node", "%v", err)
+		return
+	}
+	if err != nil {
+		r.add(silence, "cluster", adviseOnSilence(err, e.Servers[0]), "%v", err)
+		return
+	}
+	best := views.Best(e.clusterID)
+	Cluster(r, &best.Cluster, e.Starting)
+	disagreement := Problem
+	if e.Starting != "" { // the faults of other nodes must not keep this one from starting
+		disagreement = Warning
+	}
+	Views(r, views, &best.Cluster, disagreement)
+	if !e.Implied {
+		Failures(r, views.Failed, &best.Cluster)
+	}
+	e.settings(ctx, best)
+	e.members(ctx, best)
+}
+
+// config returns the configuration of a client for some servers.
+func (e *Examination) config(retryFor time.Duration, servers ...string) client.Config {
+	return client.Config{Servers: servers, RetryFor: retryFor, TLS: e.trust, Access: e.Access}
+}
+
+// takeCensus asks the servers, and then the other members that they name. The servers may be cut off from those.
+func (e *Examination) takeCensus(ctx context.Context) (census.Census, error) {
+	cl, err := client.New(e.config(3*time.Second, e.Servers...))
+	if err != nil {
+		return census.Census{}, err
+	}
+	views, err := census.Take(ctx, cl)
+	if err != nil {
+		return views, err
+	}
+	best := views.Best(e.clusterID)
+	var others []string
+	for _, n := range best.Cluster.Nodes {
+		asked := slices.ContainsFunc(views.Answers, func(v client.ClusterView) bool { return v.Cluster.Node == n.ID })
+		if url := urlOf(best, n); url != "" && !asked && !slices.Contains(e.Servers, url) {
+			others = append(others, url)
+		}
+	}
+	if cl, err := client.New(e.config(0, others...)); err == nil { // it fails if there are none
+		views.Answers = append(views.Answers, census.Of(cl.ClusterViews(ctx)).Answers...)
+	}
+	return views, nil
+}
+
+// urlOf returns the URL of a member in a view, or "" if it has no address to connect to.
+func urlOf(view client.ClusterView, n client.ClusterNode) string {
+	if n.HTTP == "" || address.Any(n.HTTP) {
+		return ""
+	}
+	scheme, _, _ := strings.Cut(view.Server, "://")
+	return scheme + "://" + n.HTTP
+}
+
+// adviseOnSilence says what to do if no server has described the cluster.
+func adviseOnSilence(err error, server string) string {
+	next := cli.Distrust(err)
+	answer, answered := errors.AsType[*client.Problem](err)
+	switch {
+	case next != "" || !answered || answer.Status >= 500:
+		return cmp.Or(next, "start the nodes, or name one: runlog doctor --server URL. On this machine: runlog dev")
+	case answer.Code == "forbidden":
+		return "the nodes run, but this key may not see the cluster. Use a key with observe: runlog key create doctor --may observe -o doctor.json"
+	}
+	return "a server answers, but rejects the request. Check that this is the address of a node: curl -v " + server + "/v1/cluster"
+}
+
+// settings examines the archive and the pauses, which needs a leader.
+func (e *Examination) settings(ctx context.Context, best client.ClusterView) {
+	cl, err := client.New(e.config(3*time.Second, best.Server))
+	if err != nil || best.Cluster.Leader == "" { // the census has used the same configuration
+		return
+	}
+	askArchive(ctx, &e.Report, cl)
+	if event.Level(best.Cluster.Level) >= event.LevelJobs {
+		askPauses(ctx, &e.Report, cl)
+	}
+}
+
+// members asks each member that runs whether it is ready.
+func (e *Examination) members(ctx context.Context, best client.ClusterView) {
+	var urls []string
+	for _, n := range best.Cluster.Nodes {
+		if url := urlOf(best, n); n.Role != "unreachable" && url != "" {
+			urls = append(urls, url)
+		}
+	}
+	if len(best.Cluster.Nodes) == 0 {
+		urls = []string{best.Server}
+	}
+	transport := &http.Transport{TLSClientConfig: e.trust, Proxy: http.ProxyFromEnvironment}
+	defer transport.CloseIdleConnections()
+	for _, url := range urls {
+		Ready(ctx, &e.Report, &http.Client{Transport: transport}, url, outageLevel(&best.Cluster, e.Starting))
+		if best.Cluster.Leader != "" {
+			askNodeArchive(ctx, &e.Report, e.config(time.Second, url))
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package doctor
+
+import (
+	"cmp"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/census"
+	"github.com/runlog/runlog/cmd/runlog/internal/cli"
+)
+
+// Views compares what each node says with best, the most current view of the cluster. level is that of a disagreement.
+func Views(r *Report, c census.Census, best *client.Cluster, level Level) {
+	if split := c.Split(); split != nil {
+		r.add(level, "cluster", census.SplitAdvice, "%s", split.Finding)
+	}
+	for _, v := range c.Answers {
+		if id := v.Cluster.ClusterID; id == "" || id == best.ClusterID {
+			compareView(r, v, best, level)
+		}
+	}
+}
+
+// compareView reports what only the node at one address can show.
+func compareView(r *Report, v client.ClusterView, best *client.Cluster, level Level) {
+	view, id := &v.Cluster, v.Cluster.Node
+	known, member := census.Member(best, id)
+	self, _ := census.Member(view, id)
+	switch {
+	case id != "" && !member:
+		r.add(level, v.Server, "stop it, and take its address from all clients. To add it, start it with --join URL",
+			"node %s is not a member of the cluster: it was removed, or never added. Its data is out of date", id)
+	case census.IsCopy(best, view):
+		r.add(level, v.Server, "stop this process, and do not use its data directory again",
+			"node %s runs twice: the cluster uses the one at %s, and this is another one", id, known.Raft)
+	case self.AdvertisedRaft != "" && known.AdvertisedRaft == "" && self.AdvertisedRaft != known.Raft:
+		otherAddress(r, level, id, known.Raft, self.AdvertisedRaft)
+	case best.Leader != "" && view.Leader == "":
+		r.add(level, v.Server, "allow connections between the Raft addresses, which \"runlog cluster status\" shows",
+			"this node is cut off from the leader %s, and its data can be out of date", best.Leader)
+	case best.Leader != "":
+		for _, n := range view.Nodes {
+			if there, ok := census.Member(best, n.ID); ok && n.Role == "unreachable" && there.Role != "unreachable" && there.Role != "stranger" {
+				r.add(level, v.Server, "check the firewall, and the --raft and --advertise-raft of "+n.ID, "this node cannot reach node %s at %s", n.ID, n.Raft)
+			}
+		}
+	}
+}
+
+// otherAddress reports a node whose flags differ from the stored membership.
+func otherAddress(r *Report, level Level, id, stored, configured string) {
+	r.add(level, "node "+id, "use the old address, or start the node with --join URL instead of --bootstrap, so that the cluster learns the new one",
+		"the other nodes know it at %s, and the configuration has %s", stored, configured)
+}
+
+// Failures reports the given addresses that have not said to which cluster they belong. [Cluster] reports members that are down.
+func Failures(r *Report, failed []client.ClusterView, best *client.Cluster) {
+	for _, v := range failed {
+		if slices.ContainsFunc(best.Nodes, func(n client.ClusterNode) bool { return strings.HasSuffix(v.Server, "://"+n.HTTP) }) {
+			continue
+		}
+		if dial, ok := errors.AsType[*net.OpError](v.Err); ok && dial.Op == "dial" {
+			r.add(Warning, v.Server, "start the node, and read its log. If it was removed, take its address from the list", "no node answers: %v", v.Err)
+			continue
+		}
+		r.add(Problem, v.Server, cmp.Or(cli.Distrust(v.Err), "curl -v "+v.Server+"/v1/cluster"), "the server does not say to which cluster it belongs: %v", v.Err)
+	}
+}
