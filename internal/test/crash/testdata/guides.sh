@@ -36,7 +36,7 @@ watched() (
 )
 
 for node in n1 n2 n3; do
-	cp "$(grep -l '"bootstrap"' "$node"/cluster.?)" "$node/runlog.json"
+	cp "$(grep -l '"bootstrap"' "$node"/cluster.? | sed -n 1p)" "$node/runlog.json"
 	follow cluster --check
 	runlog ready --server "$(url)" --wait 2m --live
 	[ $node = n1 ] || runlog ready --server "$(url)" --wait 2m
