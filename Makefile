@@ -22,7 +22,8 @@ race: ## run the Go tests of the first two tiers under the race detector
 fuzz: ## fuzz each decoder for half a minute
 	./scripts/fuzz.sh 30s
 
-faults: ## cause faults in real nodes while clients use them (FOR=5m SEED=0 STATE=2000)
+faults: ## cause faults in real nodes while clients use them, and make an operator's mistakes (FOR=5m SEED=0 STATE=2000)
+	go test -tags e2e,soak ./internal/test/mistakes -count 1 -timeout 0 -parallel 4
 	go test -tags e2e,soak ./internal/test/faults -count 1 -v -timeout 0 -faults.state $(or $(STATE),2000) -faults.for $(or $(FOR),5m) -faults.seed $(or $(SEED),0)
 
 bench: ## run the Go benchmarks ten times, for benchstat
