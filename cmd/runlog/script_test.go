@@ -31,7 +31,8 @@ func TestScript(t *testing.T) {
 	// it.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata/script",
+		Dir:   "testdata/script",
+		Setup: onlyKnownNames,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"freeports": freePorts,
 			"ready":     waitReady,

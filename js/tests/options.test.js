@@ -68,6 +68,7 @@ it("a step with a wrong option does not run", async () => {
 it("other unknown options, and results that JSON empties, get one warning", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   for (let i = 0; i < 2; i++) {
+    cluster.expectIgnored("POST /v1/runs", "name"); // ask passes the options of its caller on
     await log.ask({}, /** @type {any} */ ({ agent: "nobody", name: "Ana", unset: undefined }));
     await outcomeOf((run) => run.step("read", () => ({ seen: new Map([[1, 2]]), at: new Date() }), { colour: "red" }));
   }

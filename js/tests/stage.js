@@ -1,7 +1,7 @@
 // What all JavaScript tests need: a cluster of three real nodes, processes that are killed, and requests that fail.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { request } from "node:https";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -100,6 +100,7 @@ export function provideBinary() {
 /**
  * startCluster starts three nodes on free ports, and waits until they are ready. A node that is killed starts again.
  * A process that has stopped all its clusters must end, or start another one, within 30 s.
+ * `stop` fails if a node has ignored a name in a request.
  * @param {object} [options]
  * @param {boolean} [options.secure] with HTTPS and access control
  * @param {boolean} [options.archive] with the folder "archive" in `dir` as its archive. It is off at first
@@ -124,6 +125,7 @@ export async function startCluster({ secure = false, archive = false, single = f
       ...(archive ? ["--archive", join(dir, "archive")] : []), ...ownFlags]);
   const startNodes = () => members.map((member) => startNode(member));
   let nodes = startNodes();
+  const expectedIgnored = [{ route: "GET /v1/access", names: "consistency" }]; // of earlier Python hosts
   const cluster = {
     urls,
     binary,
@@ -172,10 +174,14 @@ export async function startCluster({ secure = false, archive = false, single = f
       }
       nodes = startNodes();
     },
+    /** Lets a test send an unknown name on purpose. @param {string} route @param {string} names */
+    expectIgnored: (route, names) => void expectedIgnored.push({ route, names }),
     async stop() {
       await Promise.all(nodes.map((node) => node.stop()));
+      const warnings = nodes.flatMap((node) => warningsOfIgnoredNames(node.log, expectedIgnored));
       rmSync(dir, { recursive: true, force: true });
       if (clusters.delete(dir) && clusters.size === 0) leftoversTimer = setTimeout(endLeftovers, 30_000).unref();
+      if (warnings.length > 0) throw new Error(`Requests had names that their routes do not know:\n${warnings.join("\n")}`);
     },
   };
   /** @type {(url: string) => Promise<boolean>} */
@@ -193,6 +199,17 @@ export async function startCluster({ secure = false, archive = false, single = f
   return cluster;
 }
 
+/**
+ * @param {string} log the file with the output of a node
+ * @param {Array<{ route: string, names: string }>} expected
+ */
+function warningsOfIgnoredNames(log, expected) {
+  const lines = existsSync(log) ? readFileSync(log, "utf8").split("\n") : [];
+  return lines
+    .filter((line) => line.includes("unknown names in a request"))
+    .filter((line) => !expected.some(({ route, names }) => line.includes(`route="${route}" names=${names} `)));
+}
+
 /** Node is a process that starts again half a second after its end, until it is stopped or the tests end. */
 class Node {
   #stopped = false;
@@ -205,9 +222,10 @@ class Node {
    */
   constructor(binary, log, command) {
     this.log = log;
+    const env = { ...process.env, RUNLOG_WARN_IGNORED: "true" }; // earlier versions would reject the flag
     const start = () => {
       const output = openSync(log, "a");
-      const child = spawn(binary, command, { stdio: ["ignore", output, output] });
+      const child = spawn(binary, command, { stdio: ["ignore", output, output], env });
       closeSync(output);
       return child.once("exit", () => setTimeout(() => this.#stopped || (this.process = start()), 500).unref());
     };

@@ -36,7 +36,7 @@ type stage struct {
 func staged(t *testing.T, test func(*stage)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		cluster := testcluster.Start(t)
+		cluster := testcluster.Start(t, testcluster.OnlyKnownNames(t))
 		s := &stage{T: t, dir: t.TempDir(), transport: cluster.Transport()}
 		s.cl = must(client.New(client.Config{Servers: cluster.URLs(), HTTPClient: &http.Client{Transport: s}, RetryFor: time.Second}))
 		test(s)
