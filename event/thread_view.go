@@ -22,8 +22,9 @@ type ThreadView struct {
 	Interrupts []Interrupt
 	NextCursor string // of older runs; empty on the last page
 	Metadata   json.RawMessage
-	// AsksBeyondCursor says that the last interrupt comes from a run that has ended behind an open one.
-	AsksBeyondCursor bool
+	// NamedAt has the ids of the interrupts whose calls the transcript at Cursor cannot name, because runs have overlapped. The
+	// transcript up to the given run can.
+	NamedAt map[string]RunID
 }
 
 // ThreadFilter selects the threads of a list. The zero value selects all.

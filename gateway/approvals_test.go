@@ -151,13 +151,15 @@ func TestApprovalOutlastsARepeatedInterrupt(t *testing.T) {
 	h.must(422, "POST", "/v1/runs/third/events", largeRefund)
 }
 
-func TestInterruptBehindAnOpenRunNamesItsOwnCall(t *testing.T) {
+func TestInterruptOfOverlappingRunsNamesItsOwnCall(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.must(200, "POST", "/v1/runs/first/events", turnIn("t", "", largeRefund, callAnswers, turnEnds))
 	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
 	h.must(200, "POST", "/v1/runs/third/events", askRefund("t", ""))
 	h.has(h.get("/v1/threads/t"), "interrupts.0.interrupt.toolCallId", `"c--r3"`)
+	h.must(200, "POST", "/v1/runs/second/events", callOf("d", "refund", "{}")+"\n"+askAbout("q", "d"))
+	h.has(h.get("/v1/threads/t"), "interrupts.0.interrupt.toolCallId", `"d"`)
 }
 
 // overtakenReader calls a function after each review.

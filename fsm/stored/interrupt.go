@@ -31,6 +31,8 @@ type Interrupt struct {
 	ApprovedBy StreamID
 	// Pinned says that this answer names the run that asked.
 	Pinned bool
+	// FormerAsker is the newest run whose interrupt with this id was replaced. If runs overlap, it can be newer than AskedBy.
+	FormerAsker StreamID
 }
 
 const (
@@ -38,7 +40,7 @@ const (
 	interruptVersionTerms    = 2 // of an interrupt with terms: only clusters of event.LevelRetries have it
 	interruptVersionStays    = 3 // of an interrupt whose answer stays: only clusters of event.LevelEndings have it
 	interruptVersionApproval = 4 // of an interrupt that expects an approval: only clusters of event.LevelLifetimes have it
-	interruptVersionCall     = 5 // of an interrupt with a call or an approval: only clusters of event.LevelConversations have it
+	interruptVersionCall     = 5 // of an interrupt with a call, an approval or a former asker: only clusters of event.LevelConversations have it
 )
 
 var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.InterruptResolved, event.InterruptCancelled}
@@ -48,7 +50,7 @@ func (i *Interrupt) Encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(i.ID)+len(i.Asked)+len(i.Answerer))}}
 	version := byte(interruptVersion)
 	switch {
-	case i.Call != "" || i.ApprovedBy != StreamID{} || i.Pinned:
+	case i.Call != "" || i.ApprovedBy != StreamID{} || i.Pinned || i.FormerAsker != StreamID{}:
 		version = interruptVersionCall
 	case i.Terms.ExpectsApproval:
 		version = interruptVersionApproval
@@ -69,6 +71,7 @@ func (i *Interrupt) Encode() []byte {
 		e.Text(i.Call)
 		e.Flag(i.Pinned)
 		e.Raw(i.ApprovedBy[:])
+		e.Raw(i.FormerAsker[:])
 	}
 	e.Text(i.ID)
 	e.Text(string(i.Asked))
@@ -97,6 +100,7 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 		i.Stays, i.Terms.ExpectsApproval = d.Flag(), d.Flag()
 		i.Call, i.Pinned = d.Text(), d.Flag()
 		copy(i.ApprovedBy[:], d.Take(16))
+		copy(i.FormerAsker[:], d.Take(16))
 	default:
 		return nil, unknownVersion("an interrupt", v, interruptVersionCall)
 	}

@@ -1,7 +1,6 @@
 package threads
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -192,7 +191,7 @@ func (api *API) getThread(c *gin.Context) error {
 		if t.ActiveRun != nil {
 			api.Leases.Show(t.ActiveRun)
 		}
-		projection.NameInterrupts(cmp.Or(t.withAskers, t.transcript), t.Interrupts)
+		t.nameInterrupts()
 		for i := range t.Queued {
 			t.Queued[i].Messages = mark.Apply(t.Queued[i].Messages)
 		}

@@ -1,6 +1,7 @@
 package threads
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -15,7 +16,15 @@ type threadRead struct {
 	transcript projection.Fold // shared: it must not be changed
 	release    func()          // must be called when the transcript was read
 	missing    event.RunID     // the run at which the requested chain of parents stopped early
-	withAskers projection.Fold // a longer transcript, if transcript lacks the calls of some interrupts
+
+	upTo map[event.RunID]projection.Fold // the transcripts for NamedAt
+}
+
+// nameInterrupts gives the calls of the interrupts their ids in the transcript.
+func (t *threadRead) nameInterrupts() {
+	for n, i := range t.Interrupts {
+		projection.NameInterrupts(cmp.Or(t.upTo[t.NamedAt[i.InterruptID]], t.transcript), t.Interrupts[n:n+1])
+	}
 }
 
 // maxThreadReads is how often a read of a thread is repeated because the thread changed meanwhile.
@@ -52,9 +61,12 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 
 // foldThread reads the transcripts of a view without a head.
 func (r history) foldThread(ctx context.Context, t *threadRead) (err error) {
-	if t.withAskers = nil; t.AsksBeyondCursor {
-		asker := t.Interrupts[len(t.Interrupts)-1].RunID
-		if t.withAskers, _, err = r.runs.Fold(ctx, asker, projection.KindTranscript, nil, event.ScopeThread); err != nil {
+	t.upTo = make(map[event.RunID]projection.Fold)
+	for _, run := range t.NamedAt {
+		if t.upTo[run] != nil {
+			continue
+		}
+		if t.upTo[run], _, err = r.runs.Fold(ctx, run, projection.KindTranscript, nil, event.ScopeThread); err != nil {
 			return err
 		}
 	}

@@ -139,11 +139,11 @@ func listedInterrupt(ctx context.Context, s *state.State, asker *stored.Run, i *
 }
 
 // viewInterrupts returns the interrupts that the runs of the chain asked, in the order in which they were asked. If
-// chain is nil, it returns all. beyondCursor is [event.ThreadView.AsksBeyondCursor].
-func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.StreamID]bool) (_ []event.Interrupt, beyondCursor bool, err error) {
+// chain is nil, it returns all. It also returns [event.ThreadView.NamedAt].
+func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.StreamID]bool) ([]event.Interrupt, map[string]event.RunID, error) {
 	all, err := t.AllInterrupts()
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
 	list := make([]*stored.Interrupt, 0, len(all))
 	for _, i := range all {
@@ -157,11 +157,25 @@ func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.Stre
 	views := make([]event.Interrupt, len(list))
 	for n, i := range list {
 		if err := t.viewInterrupt(ctx, i, &views[n]); err != nil {
-			return nil, false, err
+			return nil, nil, err
 		}
-		beyondCursor = len(t.open) > 0 && slices.Compare(t.open[0].SID[:], i.AskedBy[:]) < 0
 	}
-	return views, beyondCursor, nil
+	return views, namedAt(list, t.open), nil
+}
+
+// namedAt returns [event.ThreadView.NamedAt] for interrupts in the order of their runs. A transcript ends in the first open run,
+// and remembers only the last call for the id of an interrupt.
+func namedAt(list []*stored.Interrupt, open []*stored.OpenRun) map[string]event.RunID {
+	at := make(map[string]event.RunID)
+	for _, i := range list {
+		switch {
+		case i.Call != "" && slices.Compare(i.AskedBy[:], i.FormerAsker[:]) < 0:
+			at[i.ID] = i.Asked
+		case len(open) > 0 && slices.Compare(open[0].SID[:], i.AskedBy[:]) < 0:
+			at[i.ID] = list[len(list)-1].Asked
+		}
+	}
+	return at
 }
 
 // viewInterrupt reads the question and the answer from their events.

@@ -137,3 +137,11 @@ func hasCall(tx *transaction, run stored.StreamID, call string) (bool, error) {
 	walk := event.NewWalk(r.Progress(), event.Rules{Used: used.Has})
 	return slices.ContainsFunc(event.SpellingsOfCall(call), walk.HasCall), nil
 }
+
+// carryOver gives an interrupt what must outlast the one that it replaces.
+func carryOver(i, replaced *stored.Interrupt) {
+	i.ApprovedBy, i.Pinned, i.FormerAsker = replaced.ApprovedBy, replaced.Pinned, replaced.AskedBy
+	if createdBefore(replaced.AskedBy, replaced.FormerAsker) {
+		i.FormerAsker = replaced.FormerAsker
+	}
+}

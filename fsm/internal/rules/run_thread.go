@@ -213,8 +213,8 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 			}
 			i := stored.Interrupt{ID: id, Terms: terms[id], Call: calls[id], Asked: r.ID, AskedBy: r.SID, AskedAt: at, Index: uint64(index), Status: event.InterruptPending}
 			i.Terms.ExpectsApproval = i.Terms.ExpectsApproval && tx.level >= event.LevelLifetimes
-			if replaced != nil {
-				i.ApprovedBy, i.Pinned = replaced.ApprovedBy, replaced.Pinned
+			if replaced != nil && tx.level >= event.LevelConversations {
+				carryOver(&i, replaced)
 			}
 			setInterrupt(tx, t, r.Thread, all, i)
 		}
