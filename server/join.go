@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/internal/sleep"
+	"github.com/runlog/runlog/raftlog/datadir"
 )
 
 // joinEvery is the time between attempts to join a cluster.
@@ -52,15 +53,11 @@ func (n *Node) join(ctx context.Context) {
 	}
 }
 
-// joinOnce makes one attempt. final says that the node must stop. The addresses of a member can be out of date, so
-// only its own cluster can stop it.
+// joinOnce makes one attempt. final says that the node must stop. The list can be out of date if the node has or had
+// other members. Then only its own cluster can stop it.
 func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.Config) (final bool, err error) {
 	c, mine := n.cfg, n.raft.Status().ClusterID
-	peers, err := n.raft.Peers()
-	if err != nil {
-		return false, err
-	}
-	member := mine != "" && len(peers) > 0
+	member := mine != "" && !datadir.Alone(c.Dir)
 	targets, foreign := sortTargets(all.ClusterViews(ctx), mine)
 	switch {
 	case foreign != nil && (!member || len(targets) == 0):
@@ -69,7 +66,7 @@ func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.C
 		if _, err := all.Cluster(ctx); err != nil && !isForbidden(err) { // it waits for a moment, and names the clearest cause
 			return !member && isRefusal(err), err
 		}
-		return false, errors.New("the cluster has only just begun to answer")
+		return false, errors.New("no node has answered in time")
 	}
 	config.Servers = targets
 	cl, err := client.New(config)
@@ -93,8 +90,8 @@ func sortTargets(views []client.ClusterView, mine string) (targets []string, for
 		case theirs != "" && theirs != wanted && mine == "":
 			foreign = fmt.Errorf("--join names nodes of two clusters, %s and %s: run runlog doctor with all addresses", wanted, theirs)
 		case theirs != "" && theirs != wanted:
-			foreign = fmt.Errorf("this node's data is of cluster %s, but the cluster to join is %s. Clusters are never merged. Check --data and --join. "+
-				"To give up the writes of this node's cluster, keep its data directory as a backup, and start the node on an empty one", mine, theirs)
+			foreign = fmt.Errorf("this node's data is of cluster %s, but the cluster to join is %s. Clusters are never merged. To keep this node's cluster, correct or remove --join. "+
+				"To give up the writes of this node, keep its data directory as a backup, and start the node on an empty one", mine, theirs)
 		case v.Cluster.Leader != "":
 			targets = slices.Insert(targets, 0, v.Server)
 		default:

@@ -29,7 +29,7 @@ var (
 	ErrDiverged = errors.New("this node's state differs from the majority's")
 	// ErrVote means that a node no longer knows its term or its vote. It may already have voted in the term in which
 	// it would vote next. So it can only leave the cluster.
-	ErrVote = errors.New("the node's term and vote are lost or damaged, and a node that votes twice can lose acknowledged events: remove it from the cluster (runlog cluster remove), then start it on an empty directory with --join")
+	ErrVote = errors.New("the node's term and vote are lost or damaged, and a node that votes twice can lose acknowledged events. If the cluster has other members, remove it from the cluster (runlog cluster remove), then start it on an empty directory with --join")
 )
 
 // partOf returns which part of a node's data an error makes unusable. If you add a kind of damage here, it is

@@ -64,7 +64,7 @@ func RecoverWithoutLog(dir, nodeID, raftAddr, clusterID string, index, term uint
 	}
 	switch _, err := Verify(dir, &index); {
 	case err == nil:
-		return errors.New("the log is not damaged, and can have writes that the state lacks: recover with it")
+		return errors.New("the log is not damaged, and can have writes that the state lacks: leave out --without-log")
 	case !errors.Is(err, damage.ErrLog) && !errors.Is(err, damage.ErrVote):
 		return err
 	}

@@ -45,6 +45,11 @@ func Seed(cfg SeedConfig) (err error) {
 	if err := snapshot.WriteMarker(filepath.Join(dir, "snapshots"), cfg.Index, cfg.Term, conf); err != nil {
 		return err
 	}
+	if len(cfg.Members) == 1 { // so that a check before the first start finds a list that names others
+		if err := (datadir.Cluster{ClusterID: cfg.ClusterID, Members: cfg.Members}).Write(cfg.Dir); err != nil {
+			return err
+		}
+	}
 	s, err := logstore.Open(dir, cfg.LogStore, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err

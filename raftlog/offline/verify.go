@@ -36,7 +36,7 @@ func Verify(dir string, applied *uint64) (r Report, err error) {
 		err = fmt.Errorf("the node has found its %s damaged, and repairs it at its next start: %s", note.Part, note.Reason)
 	}
 	if note != nil && note.Part == damage.Log && !note.Suspected {
-		err = fmt.Errorf("%w: %w", damage.ErrLog, err) // a store can open without its deleted files
+		err = errors.Join(err, damage.ErrLog) // a store can open without its deleted files
 	}
 	errs := []error{err}
 	snaps, err := snapshot.Open(filepath.Join(dir, "raft", "snapshots"), slog.New(slog.DiscardHandler))

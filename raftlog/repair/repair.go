@@ -32,7 +32,7 @@ type Config struct {
 
 var (
 	// ErrNoPeers means that no other node exists that has the damaged data.
-	ErrNoPeers = errors.New("no other node has the damaged data: keep this directory, and restore a backup into another one (runlog restore). It lacks all later writes")
+	ErrNoPeers = errors.New("no other node has the damaged data. Keep this directory. If nothing else helps, restore a backup into another one (runlog restore), and lose all later writes")
 	errNoHelp  = errors.New("no other node can help yet")
 )
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/localnode"
 )
 
@@ -215,5 +216,24 @@ func TestBackup(t *testing.T) {
 	for _, n := range r.Nodes {
 		r.holds(n, "r7", 50)
 		r.holds(n, "new", 5)
+	}
+}
+
+// TestOutdatedJoin: a foreign node at an address of --join stops no node that has or had other members.
+func TestOutdatedJoin(t *testing.T) {
+	t.Parallel()
+	g, foreign := newGroup(t, 2), newGroup(t, 1)
+	n1 := g.Nodes[0]
+	for _, run := range []event.RunID{"member", "recovered"} {
+		n1.Stop()
+		if run == "recovered" {
+			g.Nodes[1].Kill()
+			g.Run("cluster", "recover", "--id", n1.ID, "--data", n1.Dir, "--raft", n1.Raft, "--yes")
+		}
+		n1.LogFile += ".next"
+		n1.Serve("--join", foreign.Servers(), "--log-level", "warn")
+		await.Until(t, "the node warns", func() bool { return strings.Contains(n1.Log(), "cannot join yet") })
+		n1.WaitReady()
+		g.fill(run, 2)
 	}
 }

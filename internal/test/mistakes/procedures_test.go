@@ -59,6 +59,7 @@ var procedures = map[string]func(*site) []step{
 		n := s.running("n1", "n2", "n3")
 		n[1].Kill()
 		n[2].Kill()
+		n[0].configure(join(n[1], n[2])...) // as in a cluster that has grown
 		steps := []step{s.stopping(n[0]), {name: "recover n1", do: func() { s.recover(n[0]) }}, s.starting(n[0]), s.waiting(n[0])}
 		for _, m := range n[1:] {
 			steps = append(steps, s.emptying(m), s.configuring(m, join, n[0]), s.starting(m))

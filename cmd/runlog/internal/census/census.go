@@ -49,7 +49,7 @@ func (c Census) Best(clusterID string) client.ClusterView {
 		return cmp.Or(
 			prefer(clusterID != "" && x.ClusterID == clusterID, clusterID != "" && y.ClusterID == clusterID),
 			prefer(leads(x), leads(y)),
-			prefer(x.Leader != "", y.Leader != ""),
+			prefer(knowsLeader(x), knowsLeader(y)),
 			cmp.Compare(applied(x), applied(y)),
 		)
 	})
@@ -68,6 +68,12 @@ func prefer(a, b bool) int {
 
 // leads reports whether a view is that of a leader.
 func leads(c *client.Cluster) bool { return c.Leader != "" && c.Leader == c.Node }
+
+// knowsLeader reports whether a view has a leader among its members.
+func knowsLeader(c *client.Cluster) bool {
+	_, member := Member(c, c.Leader)
+	return member
+}
 
 // applied returns the last entry that the answering node has applied, or 0 if that is unknown.
 func applied(c *client.Cluster) uint64 {

@@ -60,15 +60,17 @@ func Cluster(r *Report, c *client.Cluster, starting string) {
 
 // quorum warns if the cluster has several nodes, but cannot lose one of its voters.
 func quorum(r *Report, c *client.Cluster) {
-	voters := 0
+	voters, next := 0, "add nodes with --join and without --no-voter, until three nodes vote"
 	for _, n := range c.Nodes {
 		if n.Voter {
 			voters++
 		}
+		if n.Promoting {
+			next = "wait until " + n.ID + " has caught up and gets its vote"
+		}
 	}
 	if len(c.Nodes) > 1 && voters < 3 {
-		r.add(Warning, "quorum", "add nodes with --join and without --no-voter, and wait until three of them vote",
-			"the cluster has %s, so writes stop if one voter stops", number(voters, "voter"))
+		r.add(Warning, "quorum", next, "the cluster has %s, so writes stop if one voter stops", number(voters, "voter"))
 	}
 }
 

@@ -55,6 +55,11 @@ func DataDir(r *Report, dir, nodeID, logStore string) {
 			r.add(Problem, subject, "--data "+filepath.Join(dir, nodeID), "%s has the directories of several nodes, as runlog dev makes them", dir)
 			return
 		}
+		if datadir.ReadCluster(dir).ClusterID != "" {
+			r.add(Problem, subject, "keep this directory. A single node starts with it, and a member of a larger cluster needs a replacement",
+				"%s has the data of a node, but its files node.* are missing", dir)
+			return
+		}
 		r.add(Problem, subject, "ls -la "+dir, "%s has files that are not a node's, for example %s. Use an empty directory", dir, list[0].Name())
 		return
 	case err != nil:

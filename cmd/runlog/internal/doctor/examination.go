@@ -14,7 +14,6 @@ import (
 	"github.com/runlog/runlog/internal/dirlock"
 	"github.com/runlog/runlog/internal/diskspace"
 	"github.com/runlog/runlog/internal/openfiles"
-	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/secure"
 	"github.com/runlog/runlog/server"
@@ -29,8 +28,8 @@ type Examination struct {
 	// Implied says that the servers are defaults, or come from a list that can be out of date. So some need not answer.
 	Implied bool
 
-	clusterID string      // of the examined node, or ""
-	trust     *tls.Config // nil: from Access, or the default
+	node  examined    // zero: no node was examined
+	trust *tls.Config // nil: from Access, or the default
 }
 
 // Node examines the machine and the data of a node, and greets the other members. unusable is why the node cannot use
@@ -81,31 +80,6 @@ func (e *Examination) Node(ctx context.Context, c *server.Config, unusable error
 		}
 	}
 	e.Servers = append(e.Servers, c.Join...)
-}
-
-// membership compares the node's flags with its stored membership, and with what the other nodes say.
-func (e *Examination) membership(ctx context.Context, c *server.Config, running bool) {
-	r, known, meet := &e.Report, datadir.ReadCluster(c.Dir), raftlog.Meet(c.Security.Between())
-	e.clusterID = known.ClusterID
-	mine := raftlog.Greeting{NodeID: c.ID, ClusterID: known.ClusterID, Version: c.Version}
-	if id, err := datadir.Read(c.Dir); err == nil {
-		mine.DirID = id.DirID
-	}
-	if len(c.Join) == 0 {
-		Self(ctx, r, mine, known.Members, c.AdvertiseRaft, running, meet)
-	}
-	switch listed := server.RaftMembers(c.Bootstrap); {
-	case len(known.Members) == 0:
-		Peers(ctx, r, mine, listed, Warning, meet)
-	case len(known.Members) == 1 && len(listed) > 1:
-		r.add(Warning, "--bootstrap", "start the other nodes on empty directories with --join URL, and remove them from this list",
-			"%s is already a cluster of its own, and the list adds no members", c.ID)
-		if datadir.Alone(c.Dir) {
-			Peers(ctx, r, mine, listed, Warning, meet)
-		}
-	default:
-		Peers(ctx, r, mine, known.Members, Problem, meet)
-	}
 }
 
 // certifiedHost warns if clients will reject the node's certificate because it is for other addresses.

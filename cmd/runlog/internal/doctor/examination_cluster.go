@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -38,14 +37,15 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 		return
 	}
 	if err != nil {
-		r.add(silence, "cluster", adviseOnSilence(err, e.Servers[0]), "%v", err)
+		r.add(silence, "cluster", e.adviseOnSilence(err), "%v", err)
 		return
 	}
-	best := views.Best(e.clusterID)
+	best := views.Best(e.node.clusterID)
 	Cluster(r, &best.Cluster, e.Starting)
 	disagreement := Problem
-	if e.Starting != "" { // the faults of other nodes must not keep this one from starting
-		disagreement = Warning
+	if e.Starting != "" {
+		disagreement = Warning // the faults of other nodes must not keep this one from starting
+		e.node.compare(r, &best.Cluster)
 	}
 	Views(r, views, &best.Cluster, disagreement)
 	if !e.Implied {
@@ -70,7 +70,7 @@ func (e *Examination) takeCensus(ctx context.Context) (census.Census, error) {
 	if err != nil {
 		return views, err
 	}
-	best := views.Best(e.clusterID)
+	best := views.Best(e.node.clusterID)
 	var others []string
 	for _, n := range best.Cluster.Nodes {
 		asked := slices.ContainsFunc(views.Answers, func(v client.ClusterView) bool { return v.Cluster.Node == n.ID })
@@ -94,16 +94,22 @@ func urlOf(view client.ClusterView, n client.ClusterNode) string {
 }
 
 // adviseOnSilence says what to do if no server has described the cluster.
-func adviseOnSilence(err error, server string) string {
+func (e *Examination) adviseOnSilence(err error) string {
 	next := cli.Distrust(err)
 	answer, answered := errors.AsType[*client.Problem](err)
 	switch {
-	case next != "" || !answered || answer.Status >= 500:
-		return cmp.Or(next, "start the nodes, or name one: runlog doctor --server URL. On this machine: runlog dev")
+	case next != "":
+		return next
+	case slices.Equal(e.Servers, cli.DevServers) && !answered:
+		return "start the nodes, or name one: runlog doctor --server URL. On this machine: runlog dev"
+	case e.Starting != "" && !answered:
+		return "start this node, then run: runlog doctor"
+	case !answered || answer.Status >= 500:
+		return "start the nodes, and check their addresses"
 	case answer.Code == "forbidden":
 		return "the nodes run, but this key may not see the cluster. Use a key with observe: runlog key create doctor --may observe -o doctor.json"
 	}
-	return "a server answers, but rejects the request. Check that this is the address of a node: curl -v " + server + "/v1/cluster"
+	return "a server answers, but rejects the request. Check that this is the address of a node: curl -v " + e.Servers[0] + "/v1/cluster"
 }
 
 // settings examines the archive and the pauses, which needs a leader.

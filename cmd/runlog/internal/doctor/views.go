@@ -16,11 +16,10 @@ import (
 func Views(r *Report, c census.Census, best *client.Cluster, level Level) {
 	if split := c.Split(); split != nil {
 		r.add(level, "cluster", census.SplitAdvice, "%s", split.Finding)
+		return // only the operator knows which cluster is the right one
 	}
 	for _, v := range c.Answers {
-		if id := v.Cluster.ClusterID; id == "" || id == best.ClusterID {
-			compareView(r, v, best, level)
-		}
+		compareView(r, v, best, level)
 	}
 }
 
@@ -30,6 +29,8 @@ func compareView(r *Report, v client.ClusterView, best *client.Cluster, level Le
 	known, member := census.Member(best, id)
 	self, _ := census.Member(view, id)
 	switch {
+	case len(view.Nodes) == 0:
+		r.add(level, v.Server, "read its log. It needs --join with the URL of a member that runs", "this node has no cluster yet")
 	case id != "" && !member:
 		r.add(level, v.Server, "stop it, and take its address from all clients. To add it, start it with --join URL",
 			"node %s is not a member of the cluster: it was removed, or never added. Its data is out of date", id)

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"crypto/x509"
 	"net"
 	"syscall"
@@ -33,6 +32,7 @@ func TestViews(t *testing.T) {
 		{"cut off", func(c *client.Cluster) { c.Leader = "" }, "cut off from the leader n1"},
 		{"a broken link", func(c *client.Cluster) { c.Nodes[2].Role = "unreachable" }, "cannot reach node n3"},
 		{"removed", func(c *client.Cluster) { c.Node, c.Leader = "n4", "" }, "n4 is not a member"},
+		{"empty", func(c *client.Cluster) { *c = client.Cluster{Node: "n4"} }, "no cluster yet"},
 		{"moved", func(c *client.Cluster) { c.Nodes[1].AdvertisedRaft = "new:2" }, "know it at n2:2, and the configuration has new:2"},
 		{"a copy", func(c *client.Cluster) { c.Nodes[1].Instance = "other" }, "n2 runs twice"},
 		{"another cluster", func(c *client.Cluster) { c.ClusterID = "d" }, "2 different clusters"},
@@ -45,8 +45,11 @@ func TestViews(t *testing.T) {
 			var r Report
 			best := views.Best("")
 			Views(&r, views, &best.Cluster, Problem)
-			if c.text != "" || len(r.Findings) > 0 {
-				expect(t, &r, Problem, cmp.Or(c.text, "no finding"))
+			if c.text != "" {
+				expect(t, &r, Problem, c.text)
+			}
+			if len(r.Findings) != min(len(c.text), 1) {
+				t.Errorf("%+v", r.Findings)
 			}
 		})
 	}
@@ -61,4 +64,24 @@ func TestFailures(t *testing.T) {
 	}, &best.Cluster)
 	expect(t, &r, Warning, "no node answers")
 	expect(t, &r, Problem, "does not say to which cluster")
+}
+
+// TestOwnView: the check before a start says if the node does not fit the cluster that answers.
+func TestOwnView(t *testing.T) {
+	t.Parallel()
+	best := viewOf("n1")
+	for _, c := range []struct {
+		node  examined
+		level Level
+		text  string
+	}{
+		{examined{id: "n2", clusterID: "d", single: true, joins: true}, Problem, "different clusters"},
+		{examined{id: "n2", clusterID: "d"}, Warning, "different clusters"},
+		{examined{id: "n4", clusterID: "c"}, Warning, "was removed"},
+		{examined{id: "n3", joins: true}, Warning, "is a member already"},
+	} {
+		var r Report
+		c.node.compare(&r, &best.Cluster)
+		expect(t, &r, c.level, c.text)
+	}
 }

@@ -1,0 +1,64 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/cmd/runlog/internal/census"
+	"github.com/runlog/runlog/raftlog"
+	"github.com/runlog/runlog/raftlog/datadir"
+	"github.com/runlog/runlog/server"
+)
+
+// examined is the node of the configuration, as its flags and its data directory describe it.
+type examined struct {
+	id, clusterID string
+	single        bool // it is the only member, and not because of a restore or a recovery
+	joins         bool
+}
+
+// membership compares the node's flags with its stored membership, and greets the other members.
+func (e *Examination) membership(ctx context.Context, c *server.Config, running bool) {
+	r, known, meet := &e.Report, datadir.ReadCluster(c.Dir), raftlog.Meet(c.Security.Between())
+	e.node = examined{
+		id: c.ID, clusterID: known.ClusterID, joins: len(c.Join) > 0,
+		single: len(known.Members) == 1 && datadir.ReadOrigin(c.Dir, known.ClusterID) == nil,
+	}
+	mine := raftlog.Greeting{NodeID: c.ID, ClusterID: known.ClusterID, Version: c.Version}
+	if id, err := datadir.Read(c.Dir); err == nil {
+		mine.DirID = id.DirID
+	}
+	if len(c.Join) == 0 {
+		Self(ctx, r, mine, known.Members, c.AdvertiseRaft, running, meet)
+	}
+	switch stored, listed := len(known.Members), len(c.Bootstrap); {
+	case stored == 0:
+		Peers(ctx, r, mine, server.RaftMembers(c.Bootstrap), Warning, meet)
+	case stored == 1 && listed > 1:
+		r.add(Warning, "--bootstrap", "start the other nodes on empty directories with --join URL, and remove them from this list",
+			"%s is already a cluster of its own, and the list adds no members. Other nodes with this list can create a second cluster", c.ID)
+	case stored > 1 && listed == 1:
+		r.add(Warning, "--bootstrap", "replace it with --join and the URLs of the other members",
+			"the list names only %s. With an empty disk, the node would create a second cluster", c.ID)
+	}
+	Peers(ctx, r, mine, known.Members, Problem, meet)
+}
+
+// compare reports if the node does not fit the cluster that answers. It is for a node that gives no view of its own.
+func (n examined) compare(r *Report, c *client.Cluster) {
+	subject := "node " + n.id
+	switch _, member := census.Member(c, n.id); {
+	case c.ClusterID == "":
+	case n.clusterID != "" && n.clusterID != c.ClusterID:
+		level := Warning // its list can be out of date
+		if n.single {
+			level = Problem
+		}
+		r.add(level, subject, census.SplitAdvice, "its data and the nodes that it lists belong to different clusters, %s and %s", n.clusterID, c.ClusterID)
+	case n.clusterID != "" && !member && !n.joins:
+		r.add(Warning, subject, "leave it stopped, or start it with --join URL instead of --bootstrap", "it was removed from the cluster")
+	case n.clusterID == "" && member && n.joins:
+		r.add(Warning, subject, "check --data. If the right directory is lost: runlog cluster remove "+n.id,
+			"it is a member already, but its directory has no data. The cluster rejects it if it has run before")
+	}
+}
