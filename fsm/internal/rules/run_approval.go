@@ -24,10 +24,12 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 			}
 		}
 	}
-	if !slices.ContainsFunc(events, func(e event.Event) bool { return startsCall(&e) || e.Header.Dialogue != nil }) {
-		return nil, nil
+	for n := range events {
+		if e := &events[n]; startsCall(e) || e.Header.Dialogue != nil {
+			return checkAnswersBehind(tx, r, events)
+		}
 	}
-	return checkAnswersBehind(tx, r, events)
+	return nil, nil
 }
 
 func startsCall(e *event.Event) bool {
@@ -83,18 +85,37 @@ func checkAnswersBehind(tx *transaction, r *stored.Run, events []event.Event) (e
 	if err != nil {
 		return nil, err
 	}
-	for _, id := range stored.SortedKeys(all) {
-		i := all[id]
-		isAnswerer := func(o *stored.OpenRun) bool { return o.SID == i.ApprovedBy }
-		if !slices.ContainsFunc(open[1:], isAnswerer) || hasApproval(all, r.SID, i.Call) {
+	approved := approvedBy(all, open[1:])
+	if len(approved) == 0 {
+		return nil, nil
+	}
+	for _, id := range stored.SortedKeys(approved) {
+		i := approved[id]
+		if hasApproval(all, r.SID, i.Call) {
 			continue
 		}
-		if n := slices.IndexFunc(events, func(e event.Event) bool { return displaces(r, &e, i) }); n >= 0 {
-			const reason = "another open run has the answer to interrupt %q, so a new call or interrupt needs another id"
-			return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, i.ID)}, nil
+		for n := range events {
+			if displaces(r, &events[n], i) {
+				const reason = "another open run has the answer to interrupt %q, so a new call or interrupt needs another id"
+				return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, i.ID)}, nil
+			}
 		}
 	}
 	return nil, nil
+}
+
+// approvedBy returns the interrupts that one of the runs has approved. Usually there are none, and it allocates nothing.
+func approvedBy(all threadInterrupts, runs []*stored.OpenRun) (approved threadInterrupts) {
+	for id, i := range all { // in any order
+		if !slices.ContainsFunc(runs, func(o *stored.OpenRun) bool { return o.SID == i.ApprovedBy }) {
+			continue
+		}
+		if approved == nil {
+			approved = make(threadInterrupts)
+		}
+		approved[id] = i
+	}
+	return approved
 }
 
 // displaces reports whether an event of r starts the call of an interrupt again, or asks something else with its id. A run that
