@@ -206,10 +206,21 @@ type refounding struct {
 	clusterID string
 }
 
-// readRefounding reads the next entry after the state.
+// readRefounding finds the entry. A restore writes it directly after the state, and a recovery at the end of the log.
 func readRefounding(log raft.LogStore, applied uint64) (refounding, error) {
+	last, err := log.LastIndex()
+	if err != nil || last <= applied {
+		return refounding{}, err
+	}
+	if found, err := refoundingAt(log, last); err != nil || found.index != 0 {
+		return found, err
+	}
+	return refoundingAt(log, applied+1)
+}
+
+func refoundingAt(log raft.LogStore, index uint64) (refounding, error) {
 	var l raft.Log
-	if err := log.GetLog(applied+1, &l); errors.Is(err, raft.ErrLogNotFound) || err == nil && l.Type != raft.LogCommand {
+	if err := log.GetLog(index, &l); errors.Is(err, raft.ErrLogNotFound) || err == nil && l.Type != raft.LogCommand {
 		return refounding{}, nil
 	} else if err != nil {
 		return refounding{}, err

@@ -33,7 +33,7 @@ func TestSingleNodeTakesNoWritesBesideARival(t *testing.T) {
 		m.must(rival.Close())
 		await.Within(t, 5*time.Second, "writes resume", func() bool { return m.write(n1) == nil })
 		m.start("n2", "n2")
-		await.Within(t, 5*time.Second, "writes stop again", func() bool { return m.write(n1) != nil })
+		await.Within(t, 5*time.Second, "writes stop again", func() bool { return errors.As(m.write(n1), new(*RivalError)) })
 	})
 }
 

@@ -56,9 +56,13 @@ func (n *Node) join(ctx context.Context) {
 // joinOnce makes one attempt. final says that the node must stop. The list can be out of date if the node has or had
 // other members. Then only its own cluster can stop it.
 func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.Config) (final bool, err error) {
-	c, mine := n.cfg, n.raft.Status().ClusterID
+	own, err := n.raft.Cluster(ctx) // after a restore, it has the new id before the state does
+	if err != nil {
+		return false, err
+	}
+	c, mine, views := n.cfg, own.ClusterID, all.ClusterViews(ctx)
 	member := mine != "" && !datadir.Alone(c.Dir)
-	targets, foreign := sortTargets(all.ClusterViews(ctx), mine)
+	targets, foreign := sortTargets(views, mine)
 	switch {
 	case foreign != nil && (!member || len(targets) == 0):
 		return !member && mine != "", foreign
@@ -73,7 +77,8 @@ func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.C
 	if err == nil {
 		_, err = cl.AddNode(ctx, client.NewNode{ID: c.ID, Raft: c.AdvertiseRaft, HTTP: c.AdvertiseHTTP, Voter: !c.NonVoter})
 	}
-	return isRefusal(err), err
+	atHome := slices.ContainsFunc(views, func(v client.ClusterView) bool { return v.Cluster.ClusterID == mine })
+	return isRefusal(err) && (!member || atHome), err
 }
 
 // sortTargets returns the servers through which a node of the cluster mine can join, first those that know a leader. An

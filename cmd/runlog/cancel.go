@@ -64,7 +64,11 @@ func (c *cancelCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.Check(c.RunID != "", c.query() != event.RunQuery{}); err != nil {
 		return err
 	}
-	cl, err := c.ConnectToOne(ctx, t)
+	connect := c.Connect
+	if c.RunID == "" {
+		connect = c.ConnectToOne
+	}
+	cl, err := connect(ctx, t)
 	switch {
 	case err != nil:
 		return err

@@ -77,7 +77,11 @@ func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
 
 // send makes the change, if there is one, and returns the status.
 func (c *clusterArchiveCmd) send(ctx context.Context, t *cli.Terminal, change event.ArchiveChange) (event.ArchiveStatus, error) {
-	cl, err := c.Connect(ctx, t)
+	connect := c.Connect
+	if change != (event.ArchiveChange{}) {
+		connect = c.ConnectToOne
+	}
+	cl, err := connect(ctx, t)
 	if err != nil {
 		return event.ArchiveStatus{}, err
 	}

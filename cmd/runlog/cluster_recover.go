@@ -67,12 +67,17 @@ func (c *clusterRecoverCmd) refound(clusterID string, state stored.Report) (last
 	return last, fmt.Sprintf("Its log of %d entries is kept (%d of them are in its state).", last, state.Index), err
 }
 
-// withoutLogAdvice is for a node whose log, or term and vote, nobody can replace.
+// withoutLogAdvice is for a node whose log nobody can replace.
 const withoutLogAdvice = "If no other node has the data, copy the data directory as a backup. " +
 	"Then \"runlog cluster recover --without-log\" continues with the node's state. It loses the writes that were only in the log"
 
-// lacksOnlyLog reports whether that advice fits the error with which a node has stopped.
-func lacksOnlyLog(dir string, err error) bool {
-	note, _ := damage.Noted(dir) // without a note, there is no advice
-	return errors.Is(err, damage.ErrVote) || errors.Is(err, repair.ErrNoPeers) && note != nil && note.Part == damage.Log
+// recoveryAdvice says how a recovery can help a node that has stopped with err. It returns "" if none can.
+func recoveryAdvice(dir string, err error) string {
+	switch note, _ := damage.Noted(dir); { // a note that cannot be read gives no advice
+	case errors.Is(err, damage.ErrVote):
+		return "If this is the only node, copy the data directory as a backup, and run \"runlog cluster recover\""
+	case errors.Is(err, repair.ErrNoPeers) && note != nil && note.Part == damage.Log:
+		return withoutLogAdvice
+	}
+	return ""
 }

@@ -207,7 +207,7 @@ func (c *keyRotateCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Grace < 0 {
 		return cli.UsageError("--grace must not be negative")
 	}
-	cl, err := c.Connect(ctx, t)
+	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ type keyRevokeCmd struct {
 
 // Run revokes a key.
 func (c *keyRevokeCmd) Run(ctx context.Context, t *cli.Terminal) error {
-	cl, err := c.Connect(ctx, t)
+	cl, err := c.ConnectToOne(ctx, t)
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,11 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if _, err := c.change(event.Retention{}); err != nil {
 		return err // check the flags before the first request
 	}
-	cl, err := c.ConnectToOne(ctx, t)
+	connect, changes := c.Connect, c.MaxAge != "" || c.MaxRuns != "" || c.ForgetAfter != ""
+	if changes {
+		connect = c.ConnectToOne
+	}
+	cl, err := connect(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -40,7 +44,7 @@ func (c *clusterRetentionCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if c.MaxAge != "" || c.MaxRuns != "" || c.ForgetAfter != "" {
+	if changes {
 		before := r
 		if r, err = c.change(r); err != nil {
 			return err

@@ -44,7 +44,11 @@ func (c *retryCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.Check(len(c.Runs) > 0, filtered); err != nil {
 		return err
 	}
-	cl, err := c.ConnectToOne(ctx, t)
+	connect := c.Connect
+	if filtered {
+		connect = c.ConnectToOne
+	}
+	cl, err := connect(ctx, t)
 	if err != nil {
 		return err
 	}

@@ -135,8 +135,8 @@ func (c *serveCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		what = "start failed"
 	}
 	attrs := []any{"error", withFlags(err)}
-	if lacksOnlyLog(c.Data, err) {
-		attrs = append(attrs, "next", withoutLogAdvice)
+	if next := recoveryAdvice(c.Data, err); next != "" {
+		attrs = append(attrs, "next", next)
 	}
 	log.Error(what, attrs...)
 	return cli.ErrReported

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -40,7 +41,7 @@ const (
 
 // OpenVotes reads term and vote in dir. If both files are missing, the node has no history: see [Votes.Known].
 func OpenVotes(dir string) (*Votes, error) {
-	v := &Votes{twins: durable.Twins{Path: filepath.Join(dir, "vote")}, values: map[string][]byte{}}
+	v := &Votes{twins: voteTwins(dir), values: map[string][]byte{}}
 	b, err := v.twins.Read()
 	switch {
 	case err == nil:
@@ -56,6 +57,18 @@ func OpenVotes(dir string) (*Votes, error) {
 		return nil, err
 	}
 	return v, nil
+}
+
+func voteTwins(dir string) durable.Twins { return durable.Twins{Path: filepath.Join(dir, "vote")} }
+
+// RemoveVotes removes term and vote in dir. That is safe only for a node that leaves its cluster for ever.
+func RemoveVotes(dir string) error {
+	for _, path := range voteTwins(dir).Files() {
+		if err := os.RemoveAll(path); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Known reports whether the node has a history of terms and votes. If it has a log, a snapshot or a state but no such

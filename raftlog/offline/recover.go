@@ -24,6 +24,11 @@ func Recover(dir, nodeID, raftAddr, clusterID string) (lastIndex uint64, err err
 	if err != nil {
 		return 0, err
 	}
+	if _, err := logstore.OpenVotes(filepath.Join(dir, "raft")); errors.Is(err, damage.ErrVote) {
+		if err := logstore.RemoveVotes(filepath.Join(dir, "raft")); err != nil {
+			return 0, err
+		}
+	}
 	s, err := logstore.Open(filepath.Join(dir, "raft"), id.LogStore, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return 0, err
@@ -65,7 +70,7 @@ func RecoverWithoutLog(dir, nodeID, raftAddr, clusterID string, index, term uint
 	switch _, err := Verify(dir, &index); {
 	case err == nil:
 		return errors.New("the log is not damaged, and can have writes that the state lacks: leave out --without-log")
-	case !errors.Is(err, damage.ErrLog) && !errors.Is(err, damage.ErrVote):
+	case !errors.Is(err, damage.ErrLog):
 		return err
 	}
 	if err := os.RemoveAll(filepath.Join(dir, "raft")); err != nil {

@@ -47,7 +47,7 @@ func TestDeletedLog(t *testing.T) {
 			g.refused("--without-log", recover...)
 			g.Run(append(recover, "--without-log")...)
 			g.Start()
-			if got := len(readAll(t, n.URL(), "r")); got < acknowledged {
+			if got := len(readAll(t, n.URL(), "r")); got < max(acknowledged, 1) {
 				t.Errorf("%d of %d acknowledged events are left", got, acknowledged)
 			}
 			g.fill("later", 2)
@@ -69,4 +69,25 @@ func appendUntilStopped(g *group) (tail int) {
 		return !g.Nodes[0].Running()
 	})
 	return tail
+}
+
+// TestDamagedVoteOfASingleNode: its advice keeps the log, which has writes that the state lacks.
+func TestDamagedVoteOfASingleNode(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 1)
+	n := g.Nodes[0]
+	g.fill("r", 5)
+	n.Kill()
+	for _, name := range []string{"vote.1", "vote.2"} {
+		if err := os.WriteFile(filepath.Join(n.Dir, "raft", name), []byte("damaged"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.Serve()
+	if code := n.Exited(); code != 1 || !strings.Contains(n.Log(), "runlog cluster recover") || strings.Contains(n.Log(), "--without-log") {
+		t.Fatalf("exit code %d", code)
+	}
+	g.Run("cluster", "recover", "--id", n.ID, "--data", n.Dir, "--yes")
+	g.Start()
+	g.holds(n, "r", 5)
 }

@@ -71,14 +71,16 @@ func (s *site) checkRestarts() {
 	}
 }
 
-// checkCommands checks law 3 for a command that reads, and for one that changes what it has listed.
-func (s *site) checkCommands() {
+// checkCommands checks law 3 for a command that reads, and for one that changes what it has listed. It reports
+// whether both have succeeded.
+func (s *site) checkCommands() bool {
 	jobs := s.writeEverywhere()
 	if len(jobs) == 0 {
-		return
+		return false
 	}
 	file := filepath.Join(s.dir, s.unique("backup"))
-	if _, ok := s.ask("backup", "-o", file); ok {
+	_, saved := s.ask("backup", "-o", file)
+	if saved {
 		if _, ok := s.command("verify", file); !ok {
 			s.t.Error("backup has succeeded, and its file is damaged")
 		}
@@ -89,6 +91,7 @@ func (s *site) checkCommands() {
 			s.t.Errorf("cancel has succeeded with %q, and %s has the open job %s", out, m.name, body)
 		}
 	}
+	return saved && ok
 }
 
 // remove removes a node through some machines, and checks law 3.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/localnode"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -120,6 +121,7 @@ func play(t *testing.T, procedure, wrong string, choose func([]step) int) {
 	s.checkCommands()
 	s.followAdvice()
 	s.checkOneCluster()
+	await.Until(t, "the commands succeed in the healthy cluster", s.checkCommands)
 	s.checkRestarts()
 	s.checkWrites()
 }

@@ -13,7 +13,7 @@ import (
 // examined is the node of the configuration, as its flags and its data directory describe it.
 type examined struct {
 	id, clusterID string
-	single        bool // it is the only member, and not because of a restore or a recovery
+	single        bool // it has always been the only member
 	joins         bool
 }
 
@@ -22,7 +22,7 @@ func (e *Examination) membership(ctx context.Context, c *server.Config, running 
 	r, known, meet := &e.Report, datadir.ReadCluster(c.Dir), raftlog.Meet(c.Security.Between())
 	e.node = examined{
 		id: c.ID, clusterID: known.ClusterID, joins: len(c.Join) > 0,
-		single: len(known.Members) == 1 && datadir.ReadOrigin(c.Dir, known.ClusterID) == nil,
+		single: datadir.Alone(c.Dir),
 	}
 	mine := raftlog.Greeting{NodeID: c.ID, ClusterID: known.ClusterID, Version: c.Version}
 	if id, err := datadir.Read(c.Dir); err == nil {
