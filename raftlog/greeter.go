@@ -39,7 +39,7 @@ type Greeting struct {
 // acknowledged and voted. So it must not act as the old node.
 var ErrStranger = errors.New("the cluster knows this node id with another data directory. Check --data. If the right directory is lost, " +
 	"remove the node from the cluster (runlog cluster remove), then start it on an empty directory with --join. " +
-	"If a majority of the directories is lost, see runlog cluster recover --help")
+	"If a majority of the directories is lost, read \"A lost majority\" in the guide to repairs before you use runlog cluster recover")
 
 // greeter says who this node is, and checks who the others are.
 type greeter struct {

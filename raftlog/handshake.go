@@ -64,8 +64,8 @@ func (h handshake) Accept(c net.Conn) error {
 		return err
 	}
 	mine := h.greeter.greetBack(theirs)
-	if mine.Refused == "" && h.createsAnother(&mine, theirs) {
-		mine.Refused = fmt.Sprintf("node %s has no cluster yet, and must not create one with node %s, whose cluster exists", theirs.NodeID, mine.NodeID)
+	if mine.Refused == "" && h.mixesClusters(&mine, theirs) {
+		mine.Refused = fmt.Sprintf("nodes %s and %s are not in one cluster yet: check their --bootstrap", theirs.NodeID, mine.NodeID)
 	}
 	if err := writeGreeting(c, &mine); err != nil {
 		return err
@@ -76,13 +76,17 @@ func (h handshake) Accept(c net.Conn) error {
 	return c.SetDeadline(time.Time{})
 }
 
-// createsAnother reports whether the caller could use this node for a second cluster. A cluster gets its id only after
-// its first election, so the ids do not show this. mine is the answer to the caller.
-func (h handshake) createsAnother(mine, theirs *Greeting) bool {
-	if mine.ClusterID == "" {
-		return theirs.Newcomer && h.newcomer.expected.Load()
+// mixesClusters reports whether the connection could create a second cluster, or mix the logs of two. A cluster gets its id
+// only after its first election, so the ids do not show this. mine is the answer to the caller.
+func (h handshake) mixesClusters(mine, theirs *Greeting) bool {
+	switch {
+	case mine.ClusterID != "":
+		return theirs.Newcomer || theirs.ClusterID == "" && !mine.Known
+	case len(h.newcomer.list) == 1:
+		// All first entries have the same index and term. So this node would take the caller's log, and stay its own majority.
+		return !mine.Known
 	}
-	return theirs.Newcomer || theirs.ClusterID == "" && !mine.Known
+	return theirs.Newcomer && h.newcomer.expected.Load()
 }
 
 // checkCalled returns an error if another node answers at the address of a member. Raft would count its votes and its

@@ -16,23 +16,26 @@ func TestRaftAcceptsNoFounderOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		clusterID string
+		listed    int
 		expected  bool
 		caller    Greeting
 		accepted  bool
 	}{
-		"two empty nodes":                     {"", false, Greeting{NodeID: "member", Newcomer: true}, true},
-		"two empty nodes beside a cluster":    {"", true, Greeting{NodeID: "member", Newcomer: true}, false},
-		"the leader of the awaited cluster":   {"", true, Greeting{NodeID: "member", ClusterID: "c"}, true},
-		"an empty member":                     {"c", false, Greeting{NodeID: "member", Newcomer: true}, false},
-		"a member that has not applied yet":   {"c", false, Greeting{NodeID: "member"}, true},
-		"the first leader of another cluster": {"c", false, Greeting{NodeID: "other"}, false},
-		"a leader that has joined meanwhile":  {"c", false, Greeting{NodeID: "other", ClusterID: "c"}, true},
+		"two empty nodes":                     {"", 3, false, Greeting{NodeID: "member", Newcomer: true}, true},
+		"two empty nodes beside a cluster":    {"", 3, true, Greeting{NodeID: "member", Newcomer: true}, false},
+		"the leader of the awaited cluster":   {"", 3, true, Greeting{NodeID: "member", ClusterID: "c"}, true},
+		"a leader and a new single node":      {"", 1, false, Greeting{NodeID: "other", ClusterID: "c"}, false},
+		"a grown node that replays its log":   {"", 1, false, Greeting{NodeID: "member", ClusterID: "c"}, true},
+		"an empty member":                     {"c", 3, false, Greeting{NodeID: "member", Newcomer: true}, false},
+		"a member that has not applied yet":   {"c", 3, false, Greeting{NodeID: "member"}, true},
+		"the first leader of another cluster": {"c", 3, false, Greeting{NodeID: "other"}, false},
+		"a leader that has joined meanwhile":  {"c", 3, false, Greeting{NodeID: "other", ClusterID: "c"}, true},
 	} {
 		state := openFake(&fakeDisk{})
 		state.img.ClusterID = c.clusterID
 		h := handshake{&greeter{nodeID: "a", state: state, members: func() (raft.Configuration, bool) {
 			return raft.Configuration{Servers: []raft.Server{{ID: "member"}}}, true
-		}}, &newcomer{}}
+		}}, &newcomer{list: make([]Member, c.listed)}}
 		h.newcomer.expected.Store(c.expected)
 		here, there := net.Pipe()
 		var caller sync.WaitGroup

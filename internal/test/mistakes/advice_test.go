@@ -35,6 +35,13 @@ var remedies = []struct {
 	}},
 	{"with --join (URL )?instead of --bootstrap", func(s *site, msg message) { s.rejoin(msg.about) }},
 	{"systemctl status runlog|start the node, and read its log|the next start repairs", func(s *site, msg message) { s.start(msg.about) }},
+	{"start the node that has the data, and check its --data", func(s *site, _ message) {
+		for _, m := range s.inUse() {
+			if s.start(m); m.hasWrongFlags() {
+				s.correctFlags(message{about: m})
+			}
+		}
+	}},
 	{"start the nodes|start a majority", func(s *site, _ message) {
 		for _, m := range s.inUse() {
 			s.start(m)

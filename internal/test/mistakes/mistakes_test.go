@@ -46,6 +46,7 @@ var mistakes = map[string]mistake{
 		st.do()
 	}},
 	"old configuration": beforeStart(func(_ *site, m *machine) { m.flags = m.oldFlags }),
+	"shorter list":      beforeStart(func(s *site, m *machine) { m.flags = bootstrap(m, s.neighbour(m)) }),
 	"swapped configuration": beforeStart(func(s *site, m *machine) {
 		other := s.neighbour(m)
 		m.ID, m.flags, m.rightFlags = other.ID, other.flags, m.flags
@@ -96,7 +97,7 @@ func (s *site) startCopy(m *machine, flags []string) {
 
 // excuseUnusedDirectory forgets the first run if its only directory is not in use. The run is not lost, but no node can know it.
 func (s *site) excuseUnusedDirectory() {
-	unused := s.where(func(m *machine) bool { return m.rightDir != "" && m.Running() })
+	unused := s.where(func(m *machine) bool { return m.rightDir != "" && m.view().ClusterID != "" })
 	if len(unused) > 0 && len(s.where(func(m *machine) bool { return m.lists(s.first) })) == 0 {
 		delete(s.written, s.first)
 	}

@@ -51,6 +51,7 @@ func (c Census) Best(clusterID string) client.ClusterView {
 			prefer(leads(x), leads(y)),
 			prefer(knowsLeader(x), knowsLeader(y)),
 			cmp.Compare(applied(x), applied(y)),
+			cmp.Compare(len(x.Nodes), len(y.Nodes)),
 		)
 	})
 }

@@ -32,8 +32,11 @@ func Cluster(r *Report, c *client.Cluster, starting string) {
 		case n.Role == "unreachable" && n.ID != starting:
 			r.add(outage, subject, "on "+n.ID+": sudo systemctl status runlog", "does not answer the other nodes at %s", n.Raft)
 		case n.Role == "stranger":
-			r.add(Problem, subject, "check its --data. If the right directory is lost: runlog cluster remove "+n.ID+", then start it with --join",
-				"answers with another data directory than the cluster knows")
+			next := "check its --data. If the right directory is lost: runlog cluster remove " + n.ID + ", then start it with --join"
+			if c.Leader == "" {
+				next += ". If a majority of the directories is lost, copy the remaining one as a backup. Then runlog cluster recover continues with it, and can lose the last writes"
+			}
+			r.add(Problem, subject, next, "answers with another data directory than the cluster knows")
 		}
 		if n.AdvertisedRaft != "" && len(c.Nodes) > 1 {
 			// A name and its IP address both work. If the stored one does not, the views of the other nodes show a problem.

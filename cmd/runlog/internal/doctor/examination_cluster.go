@@ -41,6 +41,11 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 		return
 	}
 	best := views.Best(e.node.clusterID)
+	if len(best.Cluster.Nodes) == 0 {
+		r.add(silence, "cluster", "start the node that has the data, and check its --data. Only a new cluster needs --bootstrap",
+			"all nodes that answer are empty, and wait for a cluster")
+		return
+	}
 	Cluster(r, &best.Cluster, e.Starting)
 	disagreement := Problem
 	if e.Starting != "" {
@@ -131,9 +136,6 @@ func (e *Examination) members(ctx context.Context, best client.ClusterView) {
 		if url := urlOf(best, n); n.Role != "unreachable" && url != "" {
 			urls = append(urls, url)
 		}
-	}
-	if len(best.Cluster.Nodes) == 0 {
-		urls = []string{best.Server}
 	}
 	transport := &http.Transport{TLSClientConfig: e.trust, Proxy: http.ProxyFromEnvironment}
 	defer transport.CloseIdleConnections()

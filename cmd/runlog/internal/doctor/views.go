@@ -42,6 +42,9 @@ func compareView(r *Report, v client.ClusterView, best *client.Cluster, level Le
 	case best.Leader != "" && view.Leader == "":
 		r.add(level, v.Server, "allow connections between the Raft addresses, which \"runlog cluster status\" shows",
 			"this node is cut off from the leader %s, and its data can be out of date", best.Leader)
+	case best.Leader != "" && id != "" && memberIDs(view) != memberIDs(best):
+		r.add(level, v.Server, "if this stays, the nodes began with different --bootstrap lists: runlog cluster remove "+id+", then start it on an empty directory with --join",
+			"this node has the members %s, but the leader has %s", memberIDs(view), memberIDs(best))
 	case best.Leader != "":
 		for _, n := range view.Nodes {
 			if there, ok := census.Member(best, n.ID); ok && n.Role == "unreachable" && there.Role != "unreachable" && there.Role != "stranger" {
@@ -49,6 +52,16 @@ func compareView(r *Report, v client.ClusterView, best *client.Cluster, level Le
 			}
 		}
 	}
+}
+
+// memberIDs lists the members of a view in alphabetical order.
+func memberIDs(c *client.Cluster) string {
+	ids := make([]string, len(c.Nodes))
+	for i, n := range c.Nodes {
+		ids[i] = n.ID
+	}
+	slices.Sort(ids)
+	return strings.Join(ids, ", ")
 }
 
 // otherAddress reports a node whose flags differ from the stored membership.

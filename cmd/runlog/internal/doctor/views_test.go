@@ -33,6 +33,7 @@ func TestViews(t *testing.T) {
 		{"a broken link", func(c *client.Cluster) { c.Nodes[2].Role = "unreachable" }, "cannot reach node n3"},
 		{"removed", func(c *client.Cluster) { c.Node, c.Leader = "n4", "" }, "n4 is not a member"},
 		{"empty", func(c *client.Cluster) { *c = client.Cluster{Node: "n4"} }, "no cluster yet"},
+		{"another list", func(c *client.Cluster) { c.Nodes = c.Nodes[:2] }, "has the members n1, n2, but"},
 		{"moved", func(c *client.Cluster) { c.Nodes[1].AdvertisedRaft = "new:2" }, "know it at n2:2, and the configuration has new:2"},
 		{"a copy", func(c *client.Cluster) { c.Nodes[1].Instance = "other" }, "n2 runs twice"},
 		{"another cluster", func(c *client.Cluster) { c.ClusterID = "d" }, "2 different clusters"},
