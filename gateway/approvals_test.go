@@ -168,9 +168,11 @@ type overtakenReader struct {
 	after func()
 }
 
-func (r overtakenReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, error) {
+func (r overtakenReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
+	admit func(fold func(context.Context) error) error,
+) (event.Review, error) {
 	defer r.after()
-	return r.Reader.ReviewAnswers(ctx, thread, run, started)
+	return r.Reader.ReviewAnswers(ctx, thread, run, started, admit)
 }
 
 func TestTurnBetweenReviewAndProposal(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"github.com/runlog/runlog/gateway/appends"
 	"github.com/runlog/runlog/gateway/claims"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/internal/review"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replay"
-	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/gateway/schedules"
 	"github.com/runlog/runlog/gateway/search"
@@ -46,7 +46,7 @@ type Reader interface {
 	replay.Reader
 	waits.Reader
 	agents.Reader
-	replica.AnswerReader
+	review.Reader
 }
 
 // Threads is a node's own state of threads and changes. fsm.Machine implements it. It can be behind the

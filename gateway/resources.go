@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/claims"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/internal/review"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replay"
 	"github.com/runlog/runlog/gateway/replica"
@@ -47,9 +48,9 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 			return nil, err
 		}
 	}
-	log, clock := replica.Log{Proposer: cfg.Log, State: state}, leases.Clock{Leases: cfg.Leases, Skips: cfg.Skips}
 	folds := flow.NewFolds(cfg.ReadWait)
-	log.Reviewer = &replica.Reviewer{Reader: cfg.Reader, State: state, Folds: folds}
+	reviewed := &review.Proposer{Next: cfg.Log, Reader: cfg.Reader, State: state, Folds: folds}
+	log, clock := replica.Log{Proposer: reviewed, State: state}, leases.Clock{Leases: cfg.Leases, Skips: cfg.Skips}
 	tails := &tail.API{Reader: cfg.Reader, State: state, Folds: folds, Live: live, Logger: cfg.Logger}
 	all := []resource{
 		web.API{Commands: cfg.Commands, Metrics: cfg.Registry},

@@ -18,6 +18,8 @@ type line struct {
 	name []byte // of the line in its answer: its id, or its number if it has none
 	size int
 	free func() // returns the memory of a large line to its budget; can be nil
+
+	needsReview bool // it has answers that must be compared with their thread
 }
 
 // lineMembers are the members of a line. Any other member is an error, because an ignored condition such as a misspelled

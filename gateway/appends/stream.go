@@ -14,6 +14,8 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/internal/absent"
+	"github.com/runlog/runlog/gateway/internal/review"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/raftlog"
@@ -248,13 +250,11 @@ func (s *stream) take(texts []text, number int) {
 			ctx := s.c.Request.Context()
 			err = access.Of(ctx).Append(ctx, &l.Batch)
 		}
-		if err == nil {
-			_, err = s.api.Log.Reviewer.Review(s.ctx, &l.Append)
-		}
 		if err != nil {
 			s.reject(l, err)
 			continue
 		}
+		l.needsReview = review.Needed(l.Events)
 		lines = append(lines, l)
 	}
 	s.mu.Lock()
@@ -297,22 +297,16 @@ func (s *stream) arrange(lines []*line) (groups []*group) {
 // send proposes groups. It does not wait for their answers.
 func (s *stream) send(groups []*group) {
 	for _, g := range groups {
-		s.sending.Go(func() {
-			appends := make([]*event.Append, len(g.lines))
-			for i, l := range g.lines {
-				appends[i] = &l.Append
-			}
-			s.api.Appender.AppendAll(s.ctx, appends, func(answers []raftlog.Answer) { s.answer(g, answers) })
-		})
+		s.sending.Go(func() { s.propose(g) })
 	}
 }
 
 // answer writes the answers to lines of a group, and proposes the lines that waited for them.
-func (s *stream) answer(g *group, answers []raftlog.Answer) {
+func (s *stream) answer(lines []*line, answers []raftlog.Answer) {
 	var next []*line
 	s.mu.Lock()
 	for i := range answers {
-		a, l := &answers[i], g.lines[answers[i].At]
+		a, l := &answers[i], lines[answers[i].At]
 		if a.Err == nil {
 			s.api.Log.State.Wrote(&l.Append, a.Result.Index)
 			if a.Result.Refusal != nil {
@@ -363,7 +357,7 @@ func (s *stream) reject(l *line, err error) {
 
 // problem appends the answer to a line that failed.
 func (s *stream) problem(dst []byte, l *line, err error) []byte {
-	p := response.ProblemOf(response.HowToCreate(err, response.CreateRun))
+	p := response.ProblemOf(absent.HowToCreate(err, absent.CreateRun))
 	if p.Code == response.CodeInternal && s.ctx.Err() == nil {
 		s.api.Logger.Error("append of a stream failed", "error", err)
 	}

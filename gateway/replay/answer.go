@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/internal/absent"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -138,7 +139,7 @@ func (a *answer) finish(res Result, index uint64) error {
 
 // fail answers with the problem of err: as the whole answer, or as the last line if the answer has begun.
 func (a *answer) fail(err error) error {
-	err = response.HowToCreate(err, response.CreateRun)
+	err = absent.HowToCreate(err, absent.CreateRun)
 	a.end()
 	if !a.opened {
 		return err

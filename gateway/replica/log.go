@@ -20,8 +20,6 @@ type Log struct {
 	Proposer
 	// State learns of each write, so that its reads wait for it. It can be nil.
 	State *State
-	// Reviewer checks the answers to interrupts. It can be nil.
-	Reviewer *Reviewer
 }
 
 // Propose implements [Proposer]. It first checks whether the caller may send this command.
@@ -39,7 +37,7 @@ func (l Log) Propose(ctx context.Context, cmd event.Command) (event.Result, erro
 			return event.Result{}, err
 		}
 	}
-	res, err := l.proposeReviewed(ctx, cmd, sent)
+	res, err := l.Proposer.Propose(ctx, sent)
 	if err == nil && l.State != nil {
 		l.State.Wrote(cmd, res.Index)
 	}

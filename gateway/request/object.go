@@ -99,6 +99,7 @@ func (o *Object) Only(names []string) {
 }
 
 // OnlyKnown is [Object.Only] with the fields of the route, for an object from [ParseBody]. It also tolerates the given names.
+// Only the router of package gateway knows the fields. Its tests fail if a route with a body lacks them.
 func (o *Object) OnlyKnown(tolerated ...string) {
 	if o.known != nil {
 		o.Only(slices.Concat(o.known, tolerated))

@@ -14,10 +14,12 @@ import (
 
 // ReviewAnswers checks that the answers in the RUN_STARTED of a run still mean what their sender saw. The error is an
 // [*event.InterruptNotPending] if another run has replaced an interrupt or its call. Apply finds all other flaws of an answer.
-// Usually the run that asked is the newest one, and no event is read.
-func (rd *ProjectionReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, error) {
+// Usually the run that asked is the newest one, and no event is read. Otherwise admit gets the fold, and calls it when there is room.
+func (rd *ProjectionReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
+	admit func(fold func(context.Context) error) error,
+) (event.Review, error) {
 	for tries := 0; ; tries++ {
-		review, err := rd.reviewOnce(ctx, thread, run, started)
+		review, err := rd.reviewOnce(ctx, thread, run, started, admit)
 		if errors.Is(err, event.ErrInterruptNotPending) && hasAnswered(rd.state, run) {
 			return review, nil // a repeated request gets its first outcome
 		}
@@ -36,25 +38,32 @@ func hasAnswered(s *state.State, id event.RunID) bool {
 	return r.Run.Answers > 0
 }
 
-func (rd *ProjectionReader) reviewOnce(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event) (event.Review, error) {
+func (rd *ProjectionReader) reviewOnce(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
+	admit func(fold func(context.Context) error) error,
+) (event.Review, error) {
 	review, approved, err := overtakenApprovals(ctx, rd.state, thread, run, started)
 	if err != nil || len(approved) == 0 {
 		return review, err
 	}
+	return review, admit(func(ctx context.Context) error { return rd.reviewApprovals(ctx, thread, approved) })
+}
+
+// reviewApprovals reviews the calls of each run that has asked.
+func (rd *ProjectionReader) reviewApprovals(ctx context.Context, thread event.ThreadID, approved approvals) error {
 	all, err := rd.readThread(ctx, thread)
 	if err != nil {
-		return review, err
+		return err
 	}
 	defer closeAll(all)
 	runs := heard(all, "")
 	for at, asker := range runs {
 		if interrupts := approved[asker.Run.SID]; interrupts != nil {
 			if err := rd.reviewCalls(ctx, runs[:at+1], runs[at+1:], interrupts); err != nil {
-				return review, err
+				return err
 			}
 		}
 	}
-	return review, nil
+	return nil
 }
 
 // approvals has the ids of approved interrupts by the runs that asked.

@@ -94,7 +94,9 @@ var parts = map[string][]string{
 	"gateway/attachment": {"event", "event/scan", "gateway/request", "internal/memory"},
 	"gateway/known":      {},
 
+	"gateway/internal/absent":  {"event"},
 	"gateway/internal/prefer":  {},
+	"gateway/internal/review":  {"event", "gateway/flow", "gateway/replica"},
 	"gateway/internal/names":   {"gateway/internal/prefer", "gateway/response"},
 	"gateway/internal/summary": {"event", "projection", "raftlog", "gateway/response", "gateway/request", "gateway/replica", "internal/memory"},
 
@@ -104,10 +106,10 @@ var parts = map[string][]string{
 	"gateway/access":   {"event", "event/scan", "projection", "raftlog", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/replica":  {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/agents":   {"event", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
-	"gateway/appends":  {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
+	"gateway/appends":  {"event", "gateway/internal/absent", "gateway/internal/review", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
 	"gateway/leases":   {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
-	"gateway/replay":   {"event", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
-	"gateway/streams":  {"event", "gateway/internal/names", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
+	"gateway/replay":   {"event", "gateway/internal/absent", "event/alignment", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
+	"gateway/streams":  {"event", "gateway/internal/absent", "gateway/internal/names", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
 	"gateway/runs":     {"event", "gateway/internal/summary", "gateway/attachment", "gateway/known", "projection", "projection/export", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases"},
 	"gateway/tail":     {"event", "event/scan", "gateway/attachment", "projection", "projection/steptree", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "internal/rawjson", "internal/sse"},
 	"gateway/threads":  {"event", "gateway/internal/summary", "raftlog", "gateway/attachment", "gateway/known", "projection", "projection/export", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica", "gateway/leases", "gateway/runs", "gateway/tail", "internal/memory", "internal/rawjson", "internal/sse"},

@@ -1,4 +1,4 @@
-package response
+package absent
 
 import (
 	"errors"
@@ -15,19 +15,19 @@ func HowToCreate(err error, advice string) error {
 	if !ok || refusal.Code() != event.CodeRunNotFound && refusal.Code() != event.CodeStreamNotFound {
 		return err
 	}
-	return &absent{err, refusal, advice}
+	return &advised{err, refusal, advice}
 }
 
-// absent is the error of an append to a run or stream that does not exist.
-type absent struct {
+// advised is the error of an append to a run or stream that does not exist.
+type advised struct {
 	cause   error
 	refusal event.Refusal
 	advice  string
 }
 
-func (e *absent) Error() string { return e.refusal.Error() + "; to create it, " + e.advice }
+func (e *advised) Error() string { return e.refusal.Error() + "; to create it, " + e.advice }
 
-func (e *absent) Unwrap() error { return e.cause }
+func (e *advised) Unwrap() error { return e.cause }
 
 // Problem implements coded.
-func (e *absent) Problem() (code string, fields any) { return e.refusal.Code(), e.refusal }
+func (e *advised) Problem() (code string, fields any) { return e.refusal.Code(), e.refusal }

@@ -1,0 +1,69 @@
+package appends
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/raftlog"
+)
+
+// propose carries out the lines of a group, and answers them. Lines that need a review come last, because the review must see
+// the lines before them.
+func (s *stream) propose(g *group) {
+	if !slices.ContainsFunc(g.lines, needsReview) {
+		s.proposeTogether(g.lines)
+		return
+	}
+	first, delayed := splitAtReviews(g.lines)
+	s.proposeTogether(first)
+	for _, lines := range delayed {
+		s.sending.Go(func() { s.proposeInOrder(lines) })
+	}
+}
+
+func needsReview(l *line) bool { return l.needsReview }
+
+// splitAtReviews delays each line that needs a review. It also delays the later lines of its run, and the later runs that name
+// its thread. So the turns of a thread keep their order.
+func splitAtReviews(lines []*line) (first []*line, delayed map[event.ThreadID][]*line) {
+	delayed = map[event.ThreadID][]*line{}
+	threads := map[event.RunID]event.ThreadID{} // of the runs with delayed lines
+	for _, l := range lines {
+		thread := cmp.Or(threads[l.Run], l.Events[0].Header.ThreadID, event.ThreadID(l.Run))
+		if !l.needsReview && delayed[thread] == nil {
+			first = append(first, l)
+			continue
+		}
+		threads[l.Run] = thread
+		delayed[thread] = append(delayed[thread], l)
+	}
+	return first, delayed
+}
+
+// proposeInOrder proposes each line that needs a review as a single append, and the lines between them together.
+func (s *stream) proposeInOrder(lines []*line) {
+	for {
+		at := slices.IndexFunc(lines, needsReview)
+		if at < 0 {
+			s.proposeTogether(lines)
+			return
+		}
+		s.proposeTogether(lines[:at])
+		result, err := s.api.Log.Proposer.Propose(s.ctx, &lines[at].Append)
+		s.answer(lines, []raftlog.Answer{{At: at, Result: result, Err: err}})
+		lines = lines[at+1:]
+	}
+}
+
+// proposeTogether proposes lines that need no review. It returns when all have their answers.
+func (s *stream) proposeTogether(lines []*line) {
+	if len(lines) == 0 {
+		return
+	}
+	appends := make([]*event.Append, len(lines))
+	for i, l := range lines {
+		appends[i] = &l.Append
+	}
+	s.api.Appender.AppendAll(s.ctx, appends, func(answers []raftlog.Answer) { s.answer(lines, answers) })
+}
