@@ -223,6 +223,16 @@ describe("a page", () => {
     assert.equal(paid.length, 1);
   });
 
+  it("gets 409 for an approval after the chat has gone on", async (t) => {
+    const { paid, settings } = payment(), app = start(t, settings), chat = app.page();
+    await chat.sendMessage({ text: "Hi" });
+    await (await app.post({ message: said("Other") })).text();
+    await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
+    const answer = await app.post({ message: chat.lastMessage });
+    assert.deepEqual([answer.status, paid], [409, []]);
+    assert.match(await answer.text(), /has gone on/);
+  });
+
   it("gets 422 for an unclear answer to a question that expects an approval", async (t) => {
     const app = start(t, {}), chat = app.page({}, { agent: "own" });
     void app.host.serve(async (run) => {

@@ -834,6 +834,37 @@ describe("a call that waits for the page", () => {
     assert.deepEqual([late.status, paid.length, await runsOf("late")], ["ready", 1, ["waiting", "completed"]]);
   });
 
+  /** What happens while a tab shows the call with 10. @type {Record<string, (other: Chat) => Promise<unknown>>} */
+  const overtakings = {
+    message: (other) => other.sendMessage({ text: "More" }),
+    regenerate: (other) => other.regenerate(),
+    queued: ({ id }) => log.ask({ messages: [{ id: "more", role: "user", content: "More" }] }, { threadId: id, agent: "absent" }),
+    async denial(other) {
+      await other.addToolApprovalResponse({ id: lastCall(other).approval.id, approved: false });
+      await other.sendMessage();
+    },
+  };
+  for (const [way, overtake] of Object.entries(overtakings)) {
+    for (const ids of ["unique", "repeated"]) {
+      it(`rejects the approval of a stale tab: ${way}, ${ids} ids`, async () => {
+        const id = `stale-${way}-${ids}`, host = runlog(cluster.urls), amounts = [10, 900];
+        const serving = host.serve(async (run) => {
+          const euros = amounts.shift(), toolCallId = ids === "unique" ? `call-${euros}` : "call";
+          await run.step("model", (step) => step.toolCall(toolCallId, "pay", { euros }));
+          run.interrupt(`about-${toolCallId}`, { toolCallId });
+        }, { prefix: id, onEnd() {} });
+        cleanups.push(() => host.close().then(() => serving));
+        const stale = tab(id, { watched: false }), other = tab(id);
+        await stale.sendMessage({ text: "Pay" });
+        await shows(other, "Pay|approval-requested");
+        await overtake(other);
+        await stale.addToolApprovalResponse({ id: lastCall(stale).approval.id, approved: true });
+        await stale.sendMessage();
+        assert.deepEqual([/** @type {any} */ (stale.error)?.code, (await runsOf(id)).length], ["interrupt_outdated", 2]);
+      });
+    }
+  }
+
   it("is denied by the user, or by a question instead of an approval", async () => {
     const { paid, tools } = paying();
     serve("deny", { model: inTurn([call("pay")], [call("pay")], text("fine")), tools });

@@ -12,6 +12,7 @@ import { fromQuestion, resultOf } from "./from-ui.js";
 import { markOf, marked } from "./marks.js";
 import { withoutOldApprovals } from "./old-approvals.js";
 import { Rewrite } from "./rewrite.js";
+import { checkAlreadyApproved, checkShownCalls } from "./stale-approvals.js";
 import { answerId, chosenIds, sameCall } from "./ui-messages.js";
 /** @import { AskOptions, Branch, Client, Init, Nodes, RunInfo, Thread } from "../types.js" */
 
@@ -43,7 +44,11 @@ import { answerId, chosenIds, sameCall } from "./ui-messages.js";
 export async function send(log, request) {
   const last = request.messages.at(-1);
   if (!last) throw new TypeError("the chat has no message to send");
-  if (last.role === "assistant") return sendDecisions(log, request);
+  if (last.role === "assistant") {
+    const reply = await sendDecisions(log, request);
+    if (!reply.runId) await checkAlreadyApproved(log, request.chatId, last);
+    return reply;
+  }
   for (let retries = 3; ; retries--) {
     try {
       return { runId: await sendQuestion(log, request), messageId: answerId(last), parts: [] };
@@ -154,10 +159,12 @@ async function sendDecisions(log, request) {
   const continues = rewrite.logged.at(-1)?.id === answer.id;
   const input = continues ? await continuation(log, run, branch, rewrite.logged.at(-1), answer) : undefined;
   const isEdited = edited.length !== rewrite.logged.length || edited.some((message, i) => message !== rewrite.logged[i]);
-  if (isEdited && edited.at(-1)?.id === answer.id && (input || !continues)) {
-    if (input?.resume?.some(({ payload }) => payload?.approved === true)) {
-      throw new TypeError("chatTransport: an approval cannot be sent together with changes of setMessages. Undo the changes, or reload the chat");
-    }
+  const sendsEdits = isEdited && edited.at(-1)?.id === answer.id && (input || !continues);
+  if (sendsEdits && input?.resume?.some(({ payload }) => payload?.approved === true)) {
+    throw new TypeError("chatTransport: an approval cannot be sent together with changes of setMessages. Undo the changes, or reload the chat");
+  }
+  checkShownCalls(answer, rewrite.logged, branch);
+  if (sendsEdits) {
     const { messages, place } = await rewrite.to(request.asking ? edited : [...edited.slice(0, -1), answer]); // a route has checked its last message
     return { ...reply, runId: await ask(log, request, { messages: versioned(messages), resume: resumeOf(branch, answer.parts) }, place ?? {}) };
   }
@@ -189,7 +196,7 @@ export async function eventAt(nodes, runId, offset, init) {
  */
 function resumeOf({ interrupts }, parts) {
   const resume = interrupts.filter(({ status }) => status === "pending" || status === "expired").map(({ interruptId, runId, status }) => {
-    const { approved, reason } = parts.find(({ approval }) => approval?.id === interruptId)?.approval ?? {};
+    const { approved, reason } = parts.findLast(({ approval }) => approval?.id === interruptId)?.approval ?? {};
     if (approved === undefined || status === "expired") return { interruptId, status: "cancelled" };
     return { interruptId, status: "resolved", payload: { approved, reason }, metadata: askedBy(runId) };
   });

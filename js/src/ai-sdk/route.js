@@ -35,6 +35,7 @@ export async function chatResponse(log, posted, options = {}) {
     return responseOf(await new Conversation(log, request.chatId).relay(reply), hide);
   } catch (error) {
     if (error instanceof Refusal || hasCode(error, "too_large", "invalid_event")) return new Response(error.message, { status: error.status ?? 413 });
+    if (hasCode(error, "interrupt_outdated", "interrupt_not_pending")) return new Response(error.message, { status: 409 });
     return unavailable(error, waitMs);
   }
 }
