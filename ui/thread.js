@@ -10,6 +10,7 @@ import { Latest } from "./node/latest.js";
 import { get, getExact, threadPath } from "./node/request.js";
 import { follow } from "./node/stream.js";
 import { answered, isAnswered } from "./question/answered.js";
+import { AskedCalls } from "./question/asked-calls.js";
 import { Cards, questionsOf } from "./question/cards.js";
 import { relatives } from "./run/family.js";
 import { transcript } from "./run/transcript.js";
@@ -29,10 +30,12 @@ const viewMark = html`<p class="turning" role="note" data-summarized>The model's
 /** @param {Frame} frame */
 export async function open(frame) {
   const path = threadPath(frame.id), head = frame.query.get("head");
+  const calls = new AskedCalls(frame.id);
   let most = first;
   const read = async () => {
     /** @type {Thread} */
     const thread = await getExact(`${path}?messages=false`);
+    thread.interrupts = await calls.addTo(thread);
     return { thread, branch: await readBranch(head ?? (inTurnOrder(thread.runs).at(-1) ?? thread.activeRun)?.runId, most) };
   };
   let { thread, branch } = await read();

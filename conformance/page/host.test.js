@@ -225,6 +225,18 @@ test("an approval does not count for a question that has replaced the shown one"
   await page.getByText("A later turn has replaced this question.").waitFor();
 });
 
+test("a thread shows each question with the call that it has asked about", async () => {
+  for (const euros of [10, 900]) {
+    await ended(await ask("twice:chat", async (run) => {
+      await run.step("model", (model) => model.toolCall("call-1", "refund", { euros }));
+      run.interrupt(`refund-${euros}`, { toolCallId: "call-1" });
+    }));
+  }
+  const { page, errors } = await visit("/ui/threads/twice:chat");
+  for (const euros of [10, 900]) assert.match(await question(page, `refund-${euros}`).locator(".wanted").innerText(), new RegExp(`"euros": ?${euros}`));
+  assert.deepEqual(errors, []);
+});
+
 test("the list of questions answers those of a run together, and the thread says who did", async () => {
   const id = await ended(await ask("ask:two", asking({ first: {}, second: {}, late: { expiresAt: "2020-01-01T00:00:00Z" } })));
   const { page, errors } = await visit("/ui/interrupts?prefix=ask:&status=expired", await ticket("desk", "create"));

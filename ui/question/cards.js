@@ -43,8 +43,8 @@ const expiry = ({ interrupt }) => typeof interrupt.expiresAt === "string" ? Date
 /** @param {Interrupt} asked */
 const needsWrite = (asked) => asked.interrupt.metadata?.["runlog.needs"] === "write";
 
-/** @param {Question} asked */
-const keyOf = ({ runId, interruptId }) => JSON.stringify([runId, interruptId]);
+/** What tells a question from all others. @param {Interrupt} asked */
+export const keyOf = ({ runId, interruptId }) => JSON.stringify([runId, interruptId]);
 
 /** The request that answers questions of one run. @param {Question} asked one of them @param {[string, Answer][]} given by the id of the interrupt */
 function requestOf({ threadId, runId }, given) {
