@@ -35,8 +35,8 @@ export async function invoke(run, chat, given) {
   scope.restoreEarlier(loop.tools.context);
   loop.restrict(needsOf("approvalsNeed", approvalsNeed), history.interrupts, run.runId);
   const passed = options.messages ? [] : passedOver(history);
-  const decided = decidedCalls(history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)));
-  loop.model.takenIds = new Set([...decided.map(([asked]) => asked), ...openCallIds(history.messages)]);
+  const decided = askedCalls(history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)));
+  loop.model.takenIds = new Set([...askedCalls(history.interrupts).map(([asked]) => asked), ...openCallIds(history.messages)]);
   history.messages = withResults(history.messages, await loop.deny(passed.map(({ interrupt }) => interrupt.toolCallId)));
   const input = run.input ?? (history.interrupts.length > 0 && (await /** @type {any} */ (run)[stepsMember].input())); // `record` gives none
   const { resume: answers, parentRunId } = { ...input, ...options };
@@ -84,12 +84,12 @@ function isSettled({ messages, interrupts }, id) {
 }
 
 /**
- * decidedCalls returns the calls that a run has answers for: the id with which `chat` has asked, and that of the transcript.
+ * askedCalls returns the calls of interrupts: the id with which `chat` has asked, and that of the transcript.
  * They differ if the model has used an id before.
- * @param {History["interrupts"]} interrupts those that the run answers
+ * @param {History["interrupts"]} interrupts
  * @returns {Array<[string, string]>}
  */
-function decidedCalls(interrupts) {
+function askedCalls(interrupts) {
   return interrupts.flatMap(({ interrupt: { toolCallId, metadata } }) =>
     (toolCallId ? [[/** @type {any} */ (metadata)?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId, toolCallId]] : []));
 }
@@ -162,7 +162,7 @@ class Loop {
   restrict(needs, interrupts, runId) {
     this.#needs = needs;
     this.tools.isApproved = (id, toolName) => {
-      const questions = interrupts.filter((asked) => decidedCalls([asked]).flat().includes(id));
+      const questions = interrupts.filter((asked) => askedCalls([asked]).flat().includes(id));
       if (!needs && !questions.some(({ interrupt }) => isRestricted(interrupt))) return true;
       return questions.some((asked) => isApprovedBy(asked, runId) && asked.interrupt.metadata?.toolName === toolName);
     };

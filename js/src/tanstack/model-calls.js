@@ -31,7 +31,7 @@ export class ModelCalls {
   /** Whether this host has called the model. */
   worked = false;
   /**
-   * The ids of open calls, and of those that this run has answers for. `chat` would give such an answer to a new call, too.
+   * The ids of open calls, and of those with an interrupt. `chat` names an interrupt after its call, so an old answer would fit a new call.
    * @type {Set<string>}
    */
   takenIds = new Set();
