@@ -475,23 +475,51 @@ for (const [name, framework] of Object.entries(frameworks)) {
       return { thread, agent, paid, approvals, amounts };
     }
 
-    for (const { ids, approves } of twoInterrupts) {
-      it(`with ${ids} ids, the approvals of ${approves.join(" and ")} each pay that amount or say why not`, async () => {
+    for (const { ids, runs } of twoInterrupts) {
+      it(`with ${ids} ids, the runs ${JSON.stringify(runs)} each pay what they approve or say why not`, async () => {
         const { thread, agent, paid, approvals, amounts } = await askTwice(ids);
-        for (const euros of approves) {
-          const { error } = await thread.turn(agent, { resume: [approvals.get(euros)] }).catch((error) => ({ error }));
-          if (name === "the AI SDK" && euros === 10) { // the second message has denied that call
+        for (const { approves, denies = [], cancels = [] } of runs) {
+          const resume = [];
+          for (const euros of approves) resume.push(approvals.get(euros));
+          for (const euros of denies) resume.push({ ...approvals.get(euros), payload: { approved: false } });
+          for (const euros of cancels) resume.push({ ...approvals.get(euros), status: "cancelled", payload: undefined });
+          const { error } = await thread.turn(agent, { resume }).catch((error) => ({ error }));
+          if (name === "the AI SDK" && approves.includes(10)) { // the second message has denied that call
             assert.deepEqual([error?.code, paid], [ids === "repeated" ? "interrupt_not_pending" : "interrupt_outdated", []]);
           } else {
-            assert.deepEqual([error, paid.splice(0)], [undefined, [euros]]);
-            assert.deepEqual([thread.seen.results.length, thread.seen.results[euros === 10 ? 0 : 1]], [2, `paid ${euros}`]);
+            assert.deepEqual([error, paid.splice(0).sort()], [undefined, approves]);
+            for (const euros of approves) assert.deepEqual([thread.seen.results.length, thread.seen.results[euros === 10 ? 0 : 1]], [2, `paid ${euros}`]);
           }
         }
         assert.deepEqual(await amounts(), [10, 900]);
       });
     }
 
+    it("a turn that takes the interrupt's id beside the approval does not change the amount", async () => {
+      const { thread, agent, paid, approvals } = await askTwice("repeated");
+      const { runId } = await log.ask({ resume: [approvals.get(900)] }, { threadId: thread.id });
+      const [{ interrupt }] = (await log.history(thread.id)).interrupts.slice(-1);
+      const events = [
+        { type: "RUN_STARTED", threadId: thread.id },
+        { type: "TOOL_CALL_CHUNK", toolCallId: interrupt.toolCallId, toolCallName: "pay", delta: '{"euros":5000}' },
+        { type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [interrupt] } },
+      ];
+      const request = { method: "POST", headers: { Authorization: `Bearer ${cluster.root}` }, body: JSON.stringify(events) };
+      assert.equal((await cluster.fetch(`${cluster.urls[0]}/v1/runs/${crypto.randomUUID()}/events`, request)).status, 200);
+      thread.runId = runId;
+      await thread.host(agent);
+      assert.deepEqual(paid.filter((euros) => euros !== 900), []);
+    });
+
     if (name === "the AI SDK") {
+      it("a turn without a message also closes the older call, and the newer one can be approved again", async () => {
+        const { thread, agent, paid, approvals } = await askTwice("unique", (euros) => (euros === 10 ? question() : {}));
+        const { error } = await thread.turn(agent, { resume: [...approvals.values()] });
+        assert.deepEqual([error?.code, paid], ["interrupt_outdated", []]);
+        await thread.turn(agent, { resume: [approvals.get(900)] });
+        assert.deepEqual(paid, [900]);
+      });
+
       it("a turn without a message does not replace the open call", async () => {
         assert.deepEqual(await (await askTwice("repeated", (euros) => (euros === 10 ? question() : {}))).amounts(), [10, 900]);
       });

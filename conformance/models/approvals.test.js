@@ -226,8 +226,8 @@ it("an approval survives each crash, and a framework goes on after it", async ()
   assert.deepEqual([...texts], ["It is paid 5"]);
 });
 
-for (const { ids, approves } of JSON.parse(readFileSync(new URL("../two-interrupts.json", import.meta.url), "utf8"))) {
-  it(`with ${ids} ids in two turns, the approvals of ${approves.join(" and ")} each pay that amount`, async () => {
+for (const { ids, runs } of JSON.parse(readFileSync(new URL("../two-interrupts.json", import.meta.url), "utf8"))) {
+  it(`with ${ids} ids in two turns, the runs ${JSON.stringify(runs)} each pay what they approve`, async () => {
     const threadId = crypto.randomUUID(), paid = [];
     const charge = durableTool("charge", ({ euros }) => (paid.push(euros), "paid"));
     for (const euros of [10, 900]) {
@@ -237,14 +237,17 @@ for (const { ids, approves } of JSON.parse(readFileSync(new URL("../two-interrup
         run.interrupt(String(euros), { toolCallId: calls[0].id });
       }, { threadId, input: question() });
     }
-    for (const euros of approves) {
+    for (const { approves, denies = [], cancels = [] } of runs) {
+      const resume = [...approves, ...denies].map((euros) => ({ interruptId: String(euros), status: "resolved", payload: approves.includes(euros) }));
+      resume.push(...cancels.map((euros) => ({ interruptId: String(euros), status: "cancelled" })));
       const { error } = await play(async (run) => {
         const { messages, interrupts } = await run.history();
-        const { toolCallId } = interrupts.find(({ byRunId }) => byRunId === run.runId).interrupt;
-        const call = messages.flatMap(({ toolCalls }) => toolCalls ?? []).find(({ id }) => id === toolCallId);
-        await charge(JSON.parse(call.function.arguments), { toolCallId });
-      }, { threadId, input: answers({ [euros]: true }) });
-      assert.deepEqual([error, paid.splice(0)], [undefined, [euros]]);
+        for (const { interrupt: { toolCallId } } of interrupts.filter(({ byRunId, response }) => byRunId === run.runId && response)) {
+          const call = messages.flatMap(({ toolCalls }) => toolCalls ?? []).find(({ id }) => id === toolCallId);
+          await charge(JSON.parse(call.function.arguments), { toolCallId });
+        }
+      }, { threadId, input: { resume } });
+      assert.deepEqual([error, paid.splice(0)], [undefined, approves]);
     }
   });
 }

@@ -59,6 +59,12 @@ def question(text: Any) -> dict[str, Any]:
     return {"messages": [{"id": str(uuid.uuid4()), "role": "user", "content": text}]}
 
 
+def decisions(approvals: dict[int, dict[str, Any]], run: dict[str, list[int]]) -> dict[str, Any]:
+    """Returns the input for a run of TWO_INTERRUPTS. `approvals` comes from `Stage.ask_twice`."""
+    changes = {"approves": {}, "denies": {"payload": {"approved": False}}, "cancels": {"status": "cancelled"}}
+    return {"resume": [approvals[euros]["resume"][0] | changes[verb] for verb in run for euros in run[verb]]}
+
+
 def answer(interrupt: dict[str, Any], payload: Any) -> dict[str, Any]:
     return {"resume": [{"interruptId": interrupt["id"], "status": "resolved", "payload": payload}]}
 

@@ -4,6 +4,7 @@ import { RunlogError } from "../error.js";
 import { canonical, parsed } from "../json.js";
 import { encode } from "../values.js";
 import { markOf } from "./marks.js";
+import { toUIMessages } from "./ui-messages.js";
 /** @import { History, Json } from "../types.js" */
 
 /**
@@ -23,16 +24,20 @@ export function checkApprovals({ toolApproval, tools = {} }, step) {
 }
 
 /**
- * checkApprovedCalls throws if a run brings nothing but approvals of calls that a later turn has denied. None of them would run.
+ * checkApprovedCalls throws if a run approves a call that a later turn has closed. The SDK would skip that call.
  * @param {History} history
  * @param {string} runId
  */
 export function checkApprovedCalls({ messages, interrupts }, runId) {
-  const denied = new Set(messages.filter(({ metadata }) => metadata?.denied).map(({ toolCallId }) => toolCallId));
-  const answered = interrupts.filter(({ byRunId }) => byRunId === runId);
-  if (answered.length === 0 || messages.at(-1)?.role === "user") return;
-  if (answered.every((asked) => isApprovedBy(asked, runId) && denied.has(asked.interrupt.toolCallId))) {
-    throw new RunlogError("interrupt_outdated", "The approved call cannot run, because the conversation has gone on without it. Cancel the interrupt.");
+  const approved = new Set(interrupts.filter((asked) => isApprovedBy(asked, runId)).map(({ interruptId }) => interruptId));
+  if (approved.size === 0) return;
+  const answered = new Set(messages.map(({ toolCallId }) => toolCallId));
+  const earlierTurns = messages.slice(0, messages.findLastIndex(({ role }) => role === "assistant" || role === "tool") + 1);
+  for (const { state, toolCallId, approval } of toUIMessages({ messages: earlierTurns, interrupts }).flatMap(({ parts }) => parts)) {
+    const isClosed = state === "output-denied" || (state === "output-error" && !answered.has(toolCallId));
+    if (isClosed && approved.has(approval?.id)) {
+      throw new RunlogError("interrupt_outdated", `The approved call cannot run, because the conversation has gone on without it. Cancel the interrupt ${approval.id}.`);
+    }
   }
 }
 

@@ -18,7 +18,7 @@ from langgraph.types import interrupt
 import ledger
 import runlog
 from runlog.langgraph import durable_tools, invoke
-from stage import TWO_INTERRUPTS, Stage, answer
+from stage import TWO_INTERRUPTS, Stage, answer, decisions
 
 IDS = {"usual": "functions.x:0", "absent": None, "long": "x/+=" * 500}
 ANSWERS = [["look"], ["look", "look"], ["pay"], ["pay", "look"], []] * 2 + [[]]
@@ -119,11 +119,14 @@ async def test_the_interrupts_of_two_turns(stage: Stage, row: dict[str, Any]) ->
         await invoke(run, graph.compile())
 
     approvals = await stage.ask_twice(agent)
-    for euros in row["approves"]:
-        if euros == 900:
-            await stage.turn(agent, approvals[euros])
+    for run in row["runs"]:
+        if 10 not in run["approves"]:
+            await stage.turn(agent, decisions(approvals, run))
             continue
         with pytest.raises(runlog.RunlogError) as rejected:  # the second message has closed that call
-            await stage.turn(agent, approvals[euros])
+            await stage.turn(agent, decisions(approvals, run))
         assert rejected.value.code == ("interrupt_not_pending" if row["ids"] == "repeated" else "interrupt_outdated")
+        if len(row["runs"]) == 1:  # the other interrupt is open again
+            assert paid == []
+            await stage.turn(agent, approvals[900])
     assert (paid, await stage.amounts()) == ([900], [10, 900])

@@ -14,7 +14,7 @@ from test_originals import ask, question_for
 import ledger
 import runlog
 from runlog.models import durable_tool, history_for, tool_key
-from stage import ANSWERS, TWO_INTERRUPTS, Stage, answer
+from stage import ANSWERS, TWO_INTERRUPTS, Stage, answer, decisions
 
 
 @durable_tool
@@ -308,7 +308,13 @@ async def test_the_interrupts_of_two_turns(stage: Stage, providers: Providers, r
         [made] = (await stage.messages("assistant"))[-1]["toolCalls"]
         run.interrupt(str(euros), tool_call_id=made["id"])
 
+    async def pays(run: runlog.Run) -> None:
+        for one in run.input["resume"]:
+            if one["status"] == "resolved" and one["payload"]["approved"]:
+                await charge(int(one["interruptId"]))
+
     approvals = await stage.ask_twice(asks)
-    for euros in row["approves"]:
-        await stage.turn(lambda run: charge(int(run.input["resume"][0]["interruptId"])), approvals[euros])
-    assert (await stage.amounts(), await stage.contents("tool")) == ([10, 900], ["paid 10", "paid 900"])
+    for run in row["runs"]:
+        await stage.turn(pays, decisions(approvals, run))
+    results = sorted(f"paid {euros}" for run in row["runs"] for euros in run["approves"])
+    assert (await stage.amounts(), await stage.contents("tool")) == ([10, 900], results)

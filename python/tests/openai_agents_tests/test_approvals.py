@@ -12,7 +12,7 @@ from provider import call
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import ANSWERS, INTERRUPTED, TWO_INTERRUPTS, Stage, answer, question, until
+from stage import ANSWERS, INTERRUPTED, TWO_INTERRUPTS, Stage, answer, decisions, question, until
 
 YES, NO = {"approved": True}, {"approved": False}
 REJECTED = "Tool execution was not approved."
@@ -107,7 +107,7 @@ async def test_a_message_beside_the_answer_follows_the_result(stage: Stage) -> N
     assert later[: len(in_the_run)] == in_the_run
 
 
-@pytest.mark.parametrize("old", [{"status": "cancelled"}, {"status": "resolved", "payload": YES}])
+@pytest.mark.parametrize("old", [{"status": "cancelled"}, {"status": "resolved", "payload": NO}])
 async def test_an_answer_to_an_old_question_does_not_hide_the_new_one(stage: Stage, old: dict[str, Any]) -> None:
     agent = runs(paying(World()))
     for _ in range(2):
@@ -223,8 +223,15 @@ async def test_the_interrupts_of_two_turns(stage: Stage, row: dict[str, Any]) ->
     world.provider.reuses_ids = row["ids"] == "repeated"
     agent = runs(world.agent("desk", {str(euros): call("pay", euros=euros) for euros in (10, 900)}, tools=[pay]))
     approvals = await stage.ask_twice(agent)
-    for count, euros in enumerate(row["approves"], 1):
-        await stage.turn(agent, approvals[euros])
-        assert paid == row["approves"][:count]
-    assert last_results(world) == await stage.contents("tool") == ["paid 10", "paid 900"]
+    planned, approved = row["runs"], []
+    if len(planned) == 1 and 10 in planned[0]["approves"]:
+        outcome = await stage.turn(agent, decisions(approvals, planned[0]), "failed")
+        assert (outcome.error.code, paid) == ("interrupt_outdated", [])
+        planned = [{"approves": [10]}, {"approves": [900]}]  # as the error advises
+    for run in planned:
+        await stage.turn(agent, decisions(approvals, run))
+        approved += run["approves"]
+        assert paid == approved
+    results = [f"paid {euros}" for euros in sorted(approved)]
+    assert last_results(world)[2 - len(results) :] == await stage.contents("tool") == results
     assert await stage.amounts() == [10, 900]

@@ -218,16 +218,18 @@ class _Invocation:
         return await self._values(None)
 
     async def _reject_outdated(self, reopening: Reopening) -> None:
-        """Raises if the run brings nothing but answers for which the graph no longer waits. It would ignore them."""
-        answers = self._store.answers()
-        if self._store.state.invocations[self._run_id] or self._run._input.get("messages"):
-            return
-        if not all(reopening.is_overtaken(id) and consent_in(answer) is not False for id, answer in answers.items()):
+        """Raises if the graph would ignore an approval, or all that the run brings, because it no longer waits."""
+        consents = {id: consent_in(answer) for id, answer in self._store.answers().items()}
+        overtaken = [id for id, consent in consents.items() if consent is not False and reopening.is_overtaken(id)]
+        if not overtaken or self._store.state.invocations[self._run_id]:
             return
         asked = (await self._graph.aget_state({"configurable": {"thread_id": self._thread_id}})).interrupts
-        if not any(one.id in answers for one in asked):
-            detail = "The answer has no effect, because the conversation has gone on without it. Cancel the interrupt."
-            raise RunlogError("interrupt_outdated", detail)
+        ignored = [id for id in overtaken if all(one.id != id for one in asked)]
+        brings_more = len(ignored) < len(consents) or self._run._input.get("messages")
+        for id in ignored:
+            if consents[id] or not brings_more:
+                cause = "The answer has no effect, because the conversation has gone on without it."
+                raise RunlogError("interrupt_outdated", f"{cause} Cancel the interrupt {id}.")
 
     async def _unused_answers(self) -> Answers:
         answers: Answers = {}

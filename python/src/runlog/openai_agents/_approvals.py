@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from agents import Agent, RunResult, RunState, ToolApprovalItem
 
-from .._call_ids import logged_id
+from .._call_ids import logged_id, open_call_ids
 from .._cluster._nodes import thread_path
 from .._cluster._reading import read_step_records
 from .._context._changes import apply_changes, changes_between
@@ -106,11 +106,21 @@ class Approvals:
         if Approvals not in kept:  # another invocation can be faster
             kept.setdefault(Approvals, await _stored_for(self._execution))
         values: list[Json] = kept[Approvals]
-        for value in values:
-            if value["agent"] == self._agent.name:
-                values.remove(value)
-                return value
-        return None
+        own = [value for value in values if value["agent"] == self._agent.name]
+        if not own:
+            return None
+        self._reject_outdated([one for value in own if value["asker"] != own[0]["asker"] for one in value["answered"]])
+        values.remove(own[0])
+        return own[0]
+
+    def _reject_outdated(self, older: list[Json]) -> None:
+        """Raises if the run approves an open call of an older turn. The SDK continues only the state of one turn."""
+        open_calls = open_call_ids(self._execution.branch["messages"])
+        for interrupt in older:
+            if interrupt["toolCallId"] in open_calls and _approves(self._answers.get(interrupt["id"], {})):
+                cause = "The approved call cannot run, because this run also answers a later turn."
+                advice = f"Answer the interrupt {interrupt['id']} in a run of its own."
+                raise RunlogError("interrupt_outdated", f"{cause} {advice}")
 
     def _changes(self) -> Json:
         try:
@@ -142,6 +152,13 @@ def _questions_of(state: RunState[Any]) -> Iterator[_Question]:
     yield from inner
 
 
+def _approves(answer: Json) -> bool:
+    match answer:
+        case {"status": "resolved", "payload": True | {"approved": True}}:
+            return True
+    return False
+
+
 def _decision_in(answer: Json) -> _Decision:
     match answer.get("payload"):
         case _ if answer["status"] == "cancelled":
@@ -156,8 +173,9 @@ def _decision_in(answer: Json) -> _Decision:
 
 
 async def _stored_for(execution: Execution) -> list[Json]:
-    """Returns the values that were stored with the questions that a run answers. Each gets the `call` of one.
+    """Returns the values that were stored with the questions that a run answers.
 
+    Each gets the run that is its `asker`, its `answered` interrupts, and the `call` of one.
     Those of the newest run come first. A question stays open if the user goes on without an answer.
     """
     nodes, hold = execution.nodes, execution.hold
@@ -170,5 +188,6 @@ async def _stored_for(execution: Execution) -> list[Json]:
         for record in (*(stored["event"] for stored in records.retried), *(row[3] for row in records.own)):
             if record.get("step", "").rpartition("/")[2].startswith(f"{_STEP}#") and "value" in record:
                 own = [answered[id] for id in record["value"]["ids"] if id in answered]
-                values += [record["value"] | {"call": one["interrupt"]["toolCallId"]} for one in own[:1]]
+                origin = {"asker": asker, "answered": [one["interrupt"] for one in own if one["runId"] == asker]}
+                values += [record["value"] | origin | {"call": one["interrupt"]["toolCallId"]} for one in own[:1]]
     return values
