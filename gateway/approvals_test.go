@@ -139,6 +139,29 @@ func TestOpenTurnCannotReplaceWhatIsApproved(t *testing.T) {
 	}
 }
 
+func TestSnapshotCannotChangeWhatIsApproved(t *testing.T) {
+	t.Parallel()
+	snapshot := func(message string, euros int) string {
+		return fmt.Sprintf(`{"type":"MESSAGES_SNAPSHOT","messages":[{"id":%q,"role":"assistant","toolCalls":[`+
+			`{"id":"c","type":"function","function":{"name":"refund","arguments":"{\"euros\": %d}"}}]}]}`, message, euros)
+	}
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/first/events", turnIn("t", "", callOf("c", "refund", `{"euros":10}`), askAbout("q", "c")))
+	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
+	h.must(200, "POST", "/v1/runs/answer/events", turnIn("t", approved))
+	for _, message := range []string{"c", "other"} {
+		h.must(422, "POST", "/v1/runs/second/events", snapshot(message, 900))
+	}
+	if r := h.must(200, "POST", "/v1/append", `{"runId":"second","events":[`+snapshot("c", 900)+"]}\n"); !strings.Contains(string(r.body), "may not change") {
+		t.Errorf("the stream of appends answers %s", r.body)
+	}
+	h.must(200, "POST", "/v1/runs/second/events", snapshot("c", 10))
+	h.must(200, "POST", "/v1/runs/later/events", turnIn("t", "", snapshot("c", 900)))
+	h.has(h.get("/v1/runs/answer/transcript?scope=branch&at=1"), "messages.0.toolCalls.0.function.arguments", `"{\"euros\": 10}"`)
+	h.must(200, "POST", "/v1/runs/answer/events", snapshot("c", 7)+"\n"+turnEnds) // an approver's edit
+	h.must(200, "POST", "/v1/runs/second/events", snapshot("c", 900))
+}
+
 func TestApprovalOutlastsARepeatedInterrupt(t *testing.T) {
 	t.Parallel()
 	h := start(t)

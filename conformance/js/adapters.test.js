@@ -20,7 +20,7 @@ import { overloaded, unique } from "./scripted-model.js";
 
 /** @type {Array<{ payload: any, means: string }>} */
 const answers = JSON.parse(readFileSync(new URL("../answers.json", import.meta.url), "utf8"));
-/** @type {Array<{ ids: string, approves: number[] }>} */
+/** @type {Array<{ ids: string, runs: Array<{ approves: number[], denies?: number[], cancels?: number[] }> }>} */
 const twoInterrupts = JSON.parse(readFileSync(new URL("../two-interrupts.json", import.meta.url), "utf8"));
 const oldCommit = "06136c83";
 const interrupted = '{"status":"interrupted","reason":"host_lost"}';

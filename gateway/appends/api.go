@@ -31,6 +31,8 @@ type Config struct {
 	Logger   *slog.Logger
 	Sizes    prometheus.Observer    // events per append
 	Problems *prometheus.CounterVec // by code; only of answers that had begun
+	// NeedsReview reports whether a line of a stream must go through Log instead of Appender. It can be nil.
+	NeedsReview func(context.Context, *event.Append) bool
 }
 
 // API serves appends to runs.

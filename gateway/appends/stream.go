@@ -15,7 +15,6 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/internal/absent"
-	"github.com/runlog/runlog/gateway/internal/review"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/raftlog"
@@ -254,7 +253,7 @@ func (s *stream) take(texts []text, number int) {
 			s.reject(l, err)
 			continue
 		}
-		l.needsReview = review.Needed(l.Events)
+		l.needsReview = s.api.NeedsReview != nil && s.api.NeedsReview(s.ctx, &l.Append)
 		lines = append(lines, l)
 	}
 	s.mu.Lock()

@@ -261,3 +261,11 @@ func (t *ThreadMoment) AllInterrupts() (map[stored.Fingerprint]*stored.Interrupt
 
 // Review returns what a review notes at this moment.
 func (t *ThreadMoment) Review() event.Review { return t.head.Review(len(t.open)) }
+
+// OpenAfter returns the open runs that were created after a run. It returns none if that run is not open.
+func (t *ThreadMoment) OpenAfter(run event.RunID) []*stored.OpenRun {
+	if at := slices.IndexFunc(t.open, func(o *stored.OpenRun) bool { return o.ID == run }); at >= 0 {
+		return t.open[at+1:]
+	}
+	return nil
+}

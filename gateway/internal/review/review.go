@@ -16,9 +16,13 @@ type Reader interface {
 	// It reads events only within admit.
 	ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
 		admit func(fold func(context.Context) error) error) (event.Review, error)
+	// PrecedesApproval reports whether the approval of a call waits behind an open run.
+	PrecedesApproval(thread event.ThreadID, run event.RunID) (bool, error)
+	// ReviewSnapshots returns an *event.InvalidEvent if a MESSAGES_SNAPSHOT changes such a call.
+	ReviewSnapshots(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) error
 }
 
-// Proposer reviews the answers of a command, and then hands it to Next.
+// Proposer reviews the answers and snapshots of a command, and then hands it to Next.
 type Proposer struct {
 	Next   replica.Proposer
 	Reader Reader
@@ -28,6 +32,9 @@ type Proposer struct {
 
 // Propose implements [replica.Proposer]. It reviews cmd again if a run of the thread has ended meanwhile.
 func (p *Proposer) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
+	if err := p.reviewSnapshots(ctx, cmd); err != nil {
+		return event.Result{}, err
+	}
 	if _, err := p.review(ctx, cmd); err != nil {
 		return event.Result{}, err
 	}
@@ -79,8 +86,11 @@ func (p *Proposer) review(ctx context.Context, cmd event.Command) (noted bool, e
 	return true, nil
 }
 
-// Needed reports whether an append of these events must go through a [Proposer].
-func Needed(events []event.Event) bool { return firstToReview(events) != nil }
+// Needed reports whether an append must go through [Proposer.Propose]. If that is unknown, Propose reports the cause.
+func (p *Proposer) Needed(ctx context.Context, a *event.Append) bool {
+	thread, err := p.threadAtRisk(ctx, a.Run, a.Events)
+	return err != nil || thread != "" || firstToReview(a.Events) != nil
+}
 
 // answersOf returns the event of a command whose answers need a review, or nil. thread is empty for an append, whose run may exist.
 func answersOf(cmd event.Command) (run event.RunID, thread event.ThreadID, started *event.Event) {
