@@ -495,6 +495,17 @@ for (const [name, framework] of Object.entries(frameworks)) {
       });
     }
 
+    it("an approval that is sent again does not count for a later call with the same id", async () => {
+      const thread = new Thread(framework);
+      const agent = { plan: [], approve: ["pay"], tools: { pay: () => "paid" } };
+      const ask = (/** @type {number} */ euros) => thread.turn({ ...agent, calls: ["pay"], input: { euros }, callId: "call-1" }, question());
+      await ask(10);
+      const approval = await thread.answer(true);
+      await thread.turn(agent, approval);
+      await ask(900);
+      await assert.rejects(thread.turn(agent, approval), { code: "interrupt_not_pending" });
+    });
+
     it("a turn that takes the interrupt's id beside the approval does not change the amount", async () => {
       const { thread, agent, paid, approvals } = await askTwice("repeated");
       const { runId } = await log.ask({ resume: [approvals.get(900)] }, { threadId: thread.id });

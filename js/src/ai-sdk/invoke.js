@@ -3,11 +3,12 @@ import { withNewestAnswers } from "../cluster/history.js";
 import { attachmentsOf, withNotes } from "../conversation/attachments.js";
 import { openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/instructions.js";
+import { onlyClosesOlder } from "../conversation/questions.js";
 import { refuseMistakes } from "../options/names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { checkApprovals, checkApprovedCalls, withRealApprovals } from "./approvals.js";
 import { Loop } from "./loop.js";
-import { durableModel } from "./model.js";
+import { durableModel, silentModel } from "./model.js";
 import { toModelMessages } from "./model-messages.js";
 import { Steering } from "./steer.js";
 import { durableRepair, durableTool } from "./tools.js";
@@ -48,6 +49,7 @@ export async function invoke(run, agent, given = {}) {
       const denied = passedOver(conversation);
       const decided = interrupts.filter(({ byRunId }) => byRunId === run.runId).map(({ interrupt }) => interrupt.toolCallId);
       checkApprovedCalls(conversation, run.runId);
+      loop.isIdle = onlyClosesOlder(conversation, run.runId) && (await loop.scope.changed("runlog.idle"));
       for (const toolCallId of denied) loop.deny(toolCallId);
       loop.takenIds = new Set(openCallIds(messages, [...denied, ...decided]));
       options.messages = await toModelMessages(conversation, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
@@ -56,7 +58,7 @@ export async function invoke(run, agent, given = {}) {
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
     const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, (settings) => withSteps(loop, steering, settings, noRepeat, notesOf(run[stepsMember], history, steering)));
     await loop.steps.run(() => loop.follow(result.fullStream));
-    loop.scope.answerWith(result, () => ((options.output ?? agent.settings?.output) ? result.output : result.text));
+    loop.scope.answerWith(result, () => ((options.output ?? agent.settings?.output) && !loop.isIdle ? result.output : result.text));
     return result;
   } finally {
     invoking.delete(run[stepsMember]);
@@ -151,6 +153,7 @@ function withSteps(loop, steering, options, noRepeat, noted) {
     experimental_repairToolCall: repair,
     async prepareStep(/** @type {any} */ step) {
       checkApprovals(options, step);
+      if (loop.isIdle) return { model: silentModel(step.model) };
       const messages = await steering.messagesFor(step);
       const prepared = await prepareStep?.({ ...step, messages: await noted(messages, step.model) });
       watch(loop, step, prepared);

@@ -30,6 +30,8 @@ export class Loop {
   context = new Context();
   /** Whether the signal of a tool can abort while the loop goes on. */
   limitsTools = false;
+  /** Whether the model must not be asked, because its answer would close a call that waits for an approval. */
+  isIdle = false;
 
   /**
    * @param {import("../steps/scope.js").Scope} scope

@@ -22,6 +22,21 @@ export function durableModel(loop, model) {
   };
 }
 
+/**
+ * silentModel returns a model that says nothing. With it, the SDK makes a result without a request to the provider.
+ * @param {any} model
+ */
+export function silentModel({ specificationVersion, provider, modelId }) {
+  const stream = new ReadableStream({
+    start(out) {
+      out.enqueue({ type: "finish", finishReason: { unified: "stop" }, usage: { inputTokens: {}, outputTokens: {} } });
+      out.close();
+    },
+  });
+  const supportedUrls = { "*/*": [/^/] }; // so the SDK downloads no file
+  return { specificationVersion, provider, modelId, supportedUrls, doStream: async () => ({ stream }) };
+}
+
 /** ModelCall is one call of the SDK to a model. The answer comes from a record, or from the provider. */
 class ModelCall {
   #loop;

@@ -1,5 +1,6 @@
 // Who may answer a question, in which form, and what an answer means.
 import { wrong } from "../options/checks.js";
+import { openCallIds } from "./call-ids.js";
 
 /** @typedef {import("../../index.js").History["interrupts"][number]} Asked */
 
@@ -60,3 +61,15 @@ export const refuses = (payload) => payload === false || [false, null, 0, "", "f
  * @param {string} runId
  */
 export const isApprovedBy = ({ byRunId, status, response }, runId) => byRunId === runId && status === "resolved" && approves(response);
+
+/**
+ * onlyClosesOlder reports whether a run only denies or cancels interrupts of older turns, while the newest call still waits.
+ * @param {import("../../index.js").History} history
+ * @param {string} runId
+ */
+export function onlyClosesOlder({ messages, interrupts }, runId) {
+  const newest = interrupts.at(-1), answered = interrupts.filter(({ byRunId }) => byRunId === runId);
+  const closesOlder = (/** @type {Asked} */ asked) => asked.runId !== newest?.runId && (asked.status === "cancelled" || refuses(asked.response));
+  const lastTurn = messages.slice(messages.findLastIndex(({ role }) => role === "user") + 1);
+  return answered.length > 0 && answered.every(closesOlder) && openCallIds(lastTurn).some((id) => id === newest?.interrupt.toolCallId);
+}

@@ -3,7 +3,7 @@ import { asSent, withNewestAnswers } from "../cluster/history.js";
 import { withNotes } from "../conversation/attachments.js";
 import { openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/instructions.js";
-import { isApprovedBy, isRestricted, needsOf, restricted } from "../conversation/questions.js";
+import { isApprovedBy, isRestricted, needsOf, onlyClosesOlder, restricted } from "../conversation/questions.js";
 import { callEvents, resultEvent } from "../events.js";
 import { refuseMistakes } from "../options/names.js";
 import { withResults } from "../records/earlier.js";
@@ -42,6 +42,8 @@ export async function invoke(run, chat, given) {
   const { resume: answers, parentRunId } = { ...input, ...options };
   const isOpen = (/** @type {string} */ id) => !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
   const resume = answers?.filter((/** @type {any} */ { interruptId }) => isOpen(interruptId));
+  // Without an answer, `chat` would ask the newest interrupt again, and so replace the one that an approver sees.
+  if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId)) return "";
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
   const readable = withNotes(options.messages ?? withWaitingCallsClosed(history, resume ?? []), history.messages, await /** @type {any} */ (run)[stepsMember].rejected(history.messages, options.adapter.model));
   const messages = options.messages ? forModel(readable, allowUntrustedInstructions) : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });

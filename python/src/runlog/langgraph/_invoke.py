@@ -182,6 +182,8 @@ class _Invocation:
         is_finished = name in names[:-1]  # an earlier host has begun the next invocation
         if reopening:
             await self._reject_outdated(reopening)
+            if not begun and await self._only_closes_older(reopening):
+                return await self._values(None)  # the graph would replace its open interrupts by asking them again
             reopening = reopening if is_finished else await reopening.prepare(self._display)
             self._contexts.run_ids = reopening.run_ids
         if is_finished:
@@ -230,6 +232,14 @@ class _Invocation:
             if consents[id] or not brings_more:
                 cause = "The answer has no effect, because the conversation has gone on without it."
                 raise RunlogError("interrupt_outdated", f"{cause} Cancel the interrupt {id}.")
+
+    async def _only_closes_older(self, reopening: Reopening) -> bool:
+        """Returns whether the run only answers interrupts that the graph has left behind, while it waits for others."""
+        answers = self._store.answers()
+        if self._run._input.get("messages") or not all(reopening.is_overtaken(id) for id in answers):
+            return False
+        asked = (await self._graph.aget_state({"configurable": {"thread_id": self._thread_id}})).interrupts
+        return bool(asked) and all(one.id not in answers for one in asked)
 
     async def _unused_answers(self) -> Answers:
         answers: Answers = {}
