@@ -15,7 +15,7 @@ func clearest(earlier, last error) error {
 	switch {
 	case isProblem(last):
 		return last
-	case errors.Is(earlier, event.ErrArchiveUnavailable), foreign(earlier) != nil:
+	case explainsSilence(earlier):
 		return earlier
 	case isProblem(earlier), errors.As(earlier, new(*tls.CertificateVerificationError)), errors.Is(earlier, errSilent):
 		if isUnconnected(last) || errors.Is(last, errSilent) {
@@ -23,6 +23,11 @@ func clearest(earlier, last error) error {
 		}
 	}
 	return last
+}
+
+// explainsSilence reports whether an error also tells why later attempts get no answer: the archive or a proxy is at fault.
+func explainsSilence(err error) bool {
+	return errors.Is(err, event.ErrArchiveUnavailable) || foreign(err) != nil
 }
 
 func isProblem(err error) bool { return errors.As(err, new(*Problem)) }

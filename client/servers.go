@@ -154,7 +154,10 @@ func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
 			cause = clearest(cause, f.err)
 		}
 		if f.ambiguous && !r.repeatable {
-			return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, f.err)
+			if !explainsSilence(cause) {
+				cause = f.err // an earlier rejection would say that nothing was written
+			}
+			return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, cause)
 		}
 		s.log.DebugContext(ctx, "attempt failed", "server", s.all[at].Host, "attempt", n+1, "error", f.err)
 		if !s.pause(waiting, n, f.retryAfter) {
