@@ -17,17 +17,17 @@ import (
 // snapshots.
 type machine struct {
 	State
-	snapshots  *snapshot.Store
-	configured *configured
-	condemn    func(error)
-	log        *logstore.Log
-	failed     error // of the last Restore. Raft does not return it
+	snapshots     *snapshot.Store
+	configured    *configured
+	condemn       func(error)
+	noteCommitted func(*raft.Log)
+	failed        error // of the last Restore. Raft does not return it
 }
 
 // ApplyBatch implements raft.BatchingFSM. It notes that the entries are committed before a reader can see them.
 func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	if last := len(logs) - 1; last >= 0 && logs[last].Index > m.Applied() {
-		_ = m.log.NoteCommitted(logs[last]) // an older note is safe, and the next write of the log reports a broken disk
+		m.noteCommitted(logs[last])
 	}
 	return m.apply(logs)
 }
@@ -49,14 +49,14 @@ func (m *machine) apply(logs []*raft.Log) []any {
 
 // replayCommitted applies the entries that the previous process had applied, but not flushed. Raft would do that only
 // when there is a leader, and readers would see an older state until then.
-func (m *machine) replayCommitted() error {
-	committed, err := m.log.Committed()
+func (m *machine) replayCommitted(log *logstore.Log) error {
+	committed, err := log.Committed()
 	if err != nil {
 		return err
 	}
 	for index := m.Applied() + 1; index <= committed; index++ {
 		l := new(raft.Log)
-		if err := m.log.GetLog(index, l); err != nil {
+		if err := log.GetLog(index, l); err != nil {
 			return fmt.Errorf("replay entry %d: %w", index, err)
 		}
 		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration { // Raft keeps the other types to itself

@@ -204,9 +204,12 @@ func (n *Node) startRaft() error {
 	if err := n.configured.restored(n.snapshots); err != nil {
 		return err
 	}
-	fsm := &machine{State: n.state, log: n.stores.Log, snapshots: n.snapshots, configured: &n.configured, condemn: n.failure.condemn}
+	fsm := &machine{
+		State: n.state, snapshots: n.snapshots, configured: &n.configured, condemn: n.failure.condemn,
+		noteCommitted: guard.Committed(n.stores.Log.NoteCommitted, n.failStop),
+	}
 	if how == startup.GoOn {
-		if err := fsm.replayCommitted(); err != nil {
+		if err := fsm.replayCommitted(n.stores.Log); err != nil {
 			return err
 		}
 	}
