@@ -32,7 +32,7 @@ def installed(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> dic
     for command in (["init", "-q"], ["add", "."], ["commit", "-q", "-m", "test"]):
         subprocess.run(git + command, check=True)
     return {
-        "node": install(cluster.urls[0] + cluster.get("/")["links"]["python"], folder / "node"),
+        "node": install(cluster.urls[0] + cluster.http.get("/").json()["links"]["python"], folder / "node"),
         "git": install(f"git+{repository.as_uri()}#subdirectory=python", folder / "git"),
     }
 
