@@ -40,6 +40,7 @@ var fields = map[string]struct {
 	event.CodeLeaseHeld:        {map[string]any{"holder": "h"}, &event.LeaseHeld{Holder: "h"}, event.ErrLeaseHeld},
 	event.CodeRunActive:        {nil, &event.RunActive{}, event.ErrRunActive},
 	event.CodeStaleVerdict:     {nil, &event.StaleVerdict{}, event.ErrStaleVerdict},
+	event.CodeStaleReview:      {nil, &event.StaleReview{}, event.ErrStaleReview},
 	event.CodeDiverged: {map[string]any{"offset": 3, "stored": json.RawMessage(`{"a":1}`), "replayed": json.RawMessage(`{"a":2}`), "field": "a", "hint": "why"},
 		&event.Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, event.ErrDiverged},
 	event.CodeInterruptNotPending: {map[string]any{"interruptId": "i", "interruptStatus": "resolved", "byRunId": "b"},

@@ -45,6 +45,8 @@ type Header struct {
 	Outcome Outcome
 	// Dialogue lists the interrupts that a RUN_STARTED answers or a RUN_FINISHED asks. nil means none.
 	Dialogue *Dialogue
+	// CallsReview is set by the node that proposes an event that [ListsCalls], if an approval waits behind its run.
+	CallsReview Review
 	// Named reports that a TOOL_CALL_CHUNK carries a toolCallName.
 	Named bool
 	// Flaw says which of the event's own fields an AG-UI client would reject, and why. It is empty if there is none. A

@@ -20,6 +20,7 @@ const (
 	bitFlaw
 	bitDialogue
 	bitReview
+	bitCallsReview
 )
 
 func appendEventBytes(dst []byte, e *Event) []byte {
@@ -33,6 +34,7 @@ func appendEventBytes(dst []byte, e *Event) []byte {
 		{bitRunID, h.RunID != ""}, {bitThreadID, h.ThreadID != ""}, {bitParentRunID, h.ParentRunID != ""},
 		{bitOutcome, h.Outcome != 0}, {bitNamed, h.Named}, {bitFlaw, h.Flaw != ""},
 		{bitDialogue, h.Dialogue != nil}, {bitReview, h.Dialogue != nil && h.Dialogue.Review != 0},
+		{bitCallsReview, h.CallsReview != 0},
 	} {
 		if f.set {
 			mask |= f.bit
@@ -62,6 +64,9 @@ func appendEventBytes(dst []byte, e *Event) []byte {
 		if mask&bitReview != 0 {
 			dst = binary.AppendUvarint(dst, uint64(h.Dialogue.Review))
 		}
+	}
+	if mask&bitCallsReview != 0 {
+		dst = binary.AppendUvarint(dst, uint64(h.CallsReview))
 	}
 	return encoding.AppendBytes(dst, e.Raw)
 }
@@ -100,6 +105,9 @@ func (w *wire) event(e *Event) {
 		if mask&bitReview != 0 {
 			h.Dialogue.Review = Review(w.Uvarint())
 		}
+	}
+	if mask&bitCallsReview != 0 {
+		h.CallsReview = Review(w.Uvarint())
 	}
 	e.Raw = w.Bytes()
 }

@@ -48,6 +48,9 @@ var (
 // ErrStaleVerdict is the answer to a verdict of the lessor that came too late. Clients never see it.
 var ErrStaleVerdict error = &StaleVerdict{}
 
+// ErrStaleReview is the answer to events whose [Review] is outdated or missing.
+var ErrStaleReview error = &StaleReview{}
+
 // ErrDiverged is the answer to a replay that differs from the log.
 var ErrDiverged error = &Diverged{}
 
@@ -135,6 +138,9 @@ type RunActive struct{}
 // StaleVerdict: the run has changed since the lessor decided.
 type StaleVerdict struct{}
 
+// StaleReview: the thread has changed since the node compared the events with its approvals.
+type StaleReview struct{}
+
 // Diverged: the replay differs from the log. Nothing was written after the difference.
 type Diverged struct {
 	Offset   Offset          `json:"offset"`   // of the first stored event that was not reproduced
@@ -174,6 +180,7 @@ const (
 	CodeLeaseHeld        = "lease_held"
 	CodeRunActive        = "run_active"
 	CodeStaleVerdict     = "stale_verdict"
+	CodeStaleReview      = "stale_review"
 	CodeDiverged         = "diverged"
 	CodeTooLarge         = "too_large"
 	CodeOffsetOutOfRange = "offset_out_of_range"
@@ -195,6 +202,7 @@ func (*ThreadBusy) Code() string       { return CodeThreadBusy }
 func (*LeaseHeld) Code() string        { return CodeLeaseHeld }
 func (*RunActive) Code() string        { return CodeRunActive }
 func (*StaleVerdict) Code() string     { return CodeStaleVerdict }
+func (*StaleReview) Code() string      { return CodeStaleReview }
 func (*Diverged) Code() string         { return CodeDiverged }
 func (*TooLarge) Code() string         { return CodeTooLarge }
 func (*OffsetOutOfRange) Code() string { return CodeOffsetOutOfRange }
@@ -241,6 +249,10 @@ func (e *ThreadBusy) Error() string {
 func (e *LeaseHeld) Error() string  { return fmt.Sprintf("the lease is held by %s", e.Holder) }
 func (*RunActive) Error() string    { return "the run has not ended" }
 func (*StaleVerdict) Error() string { return "the run moved on since it was judged" }
+
+func (*StaleReview) Error() string {
+	return "another turn changed the thread while the node checked its approvals; nothing was written"
+}
 func (e *Diverged) Error() string {
 	text := fmt.Sprintf("the replay differs from the event at offset %d in its %s", e.Offset, e.Field)
 	if e.Hint != "" {
@@ -276,6 +288,7 @@ func (e *RunExists) Is(t error) bool        { return sameCode(e, t) }
 func (e *ThreadBusy) Is(t error) bool       { return sameCode(e, t) }
 func (e *LeaseHeld) Is(t error) bool        { return sameCode(e, t) }
 func (e *RunActive) Is(t error) bool        { return sameCode(e, t) }
+func (e *StaleReview) Is(t error) bool      { return sameCode(e, t) }
 func (e *StaleVerdict) Is(t error) bool     { return sameCode(e, t) }
 func (e *Diverged) Is(t error) bool         { return sameCode(e, t) }
 func (e *TooLarge) Is(t error) bool         { return sameCode(e, t) }
@@ -298,6 +311,7 @@ var refusals = map[string]func() Refusal{
 	CodeLeaseHeld:        func() Refusal { return new(LeaseHeld) },
 	CodeRunActive:        func() Refusal { return new(RunActive) },
 	CodeStaleVerdict:     func() Refusal { return new(StaleVerdict) },
+	CodeStaleReview:      func() Refusal { return new(StaleReview) },
 	CodeDiverged:         func() Refusal { return new(Diverged) },
 	CodeTooLarge:         func() Refusal { return new(TooLarge) },
 	CodeOffsetOutOfRange: func() Refusal { return new(OffsetOutOfRange) },

@@ -10,11 +10,28 @@ import (
 // interrupt with that id now comes from another run.
 const AskedByKey = "runlog.askedBy"
 
-// Review says at which moment a node has found that a resume still means what its sender saw. That takes transcripts, which
-// Apply cannot read. So Apply only checks that the review is not outdated.
+// Review says at which moment a node has found that an event leaves each approval with the call that its approver saw. That takes
+// transcripts, which Apply cannot read. So Apply only checks that the review is not outdated. 0 means no review.
 //
-// The value is the number of the thread's runs that had ended. 0 means no review, because the run that asked has ended.
+// Answers and events that [ListsCalls] reports can conflict. So the review of each kind counts the other kind in its thread. The
+// review of answers also counts the runs that have ended.
 type Review uint64
+
+// ListsCalls reports whether an event can put whole calls into a transcript: a MESSAGES_SNAPSHOT, or a RUN_STARTED whose messages
+// have calls. Apply uses it, so the rules must not change.
+func ListsCalls(e *Event) bool {
+	return e.Header.Type == TypeMessagesSnapshot || e.Header.Type == TypeRunStarted && inputHasCalls(e.Raw)
+}
+
+func inputHasCalls(started []byte) bool {
+	list := scan.Elements(scan.Member(scan.Member(bareOf(started), "input"), "messages"))
+	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		if scan.Member(v, "toolCalls") != nil {
+			return true
+		}
+	}
+	return false
+}
 
 // Decision is what an entry of resume says about its interrupt.
 type Decision struct {

@@ -62,6 +62,10 @@ func situations(t tb) []situation {
 	approval := event.CreateRun{Run: "answer", Thread: "t", Started: approves("q")}
 	reviewed := event.CreateRun{Run: "answer", Thread: "t", Started: approves("q")}
 	reviewed.Started.Header.Dialogue.Review = 1
+	const listsCalls = `{"type":"MESSAGES_SNAPSHOT","messages":[]}`
+	const bringsCalls = `{"type":"RUN_STARTED","threadId":"t","input":{"messages":[{"id":"m","role":"assistant","toolCalls":[]}]}}`
+	reviewedList := batch(t, "later", listsCalls)
+	reviewedList.Events[0].Header.CallsReview = 1
 
 	return []situation{{
 		name:     "an open turn has started the call of an approval again",
@@ -78,7 +82,42 @@ func situations(t tb) []situation {
 	}, {
 		name:     "a turn ends after a review",
 		commands: slices.Concat(laterTurn, commands{batch(t, "later", finished), reviewed}),
-		want:     event.CodeStaleVerdict,
+		want:     event.CodeStaleReview,
+	}, {
+		name:     "a snapshot comes after a review",
+		commands: slices.Concat(laterTurn, commands{batch(t, "later", listsCalls), reviewed}),
+		want:     event.CodeStaleReview, since: event.LevelConversations, before: "waits for host",
+	}, {
+		name:     "a turn brings calls after a review",
+		commands: slices.Concat(laterTurn, commands{batch(t, "other", bringsCalls), reviewed}),
+		want:     event.CodeStaleReview,
+	}, {
+		name:     "the node of a snapshot has missed an approval",
+		commands: slices.Concat(laterTurn, commands{approval, batch(t, "later", listsCalls)}),
+		want:     event.CodeStaleReview, since: event.LevelConversations, before: "done",
+	}, {
+		name:     "the node of a snapshot has seen the approval",
+		commands: slices.Concat(laterTurn, commands{approval, reviewedList}),
+		want:     "done",
+	}, {
+		name: "the node of a snapshot has missed a second approval",
+		commands: slices.Concat(laterTurn, commands{
+			approval, ask("other", "p"), event.CreateRun{Run: "second", Thread: "t", Started: approves("p")}, reviewedList,
+		}),
+		want: event.CodeStaleReview,
+	}, {
+		name: "an open turn starts an approved call again through a stream",
+		commands: slices.Concat(laterTurn, commands{
+			approval, &event.AppendRunStream{Run: "later", Messages: event.RunMessages{Events: []event.Event{ev(t, startsCall)}}},
+		}),
+		want: event.CodeInvalidEvent, since: event.LevelConversations, before: "running",
+	}, {
+		name: "a stream approves a call that an open turn has started again",
+		commands: slices.Concat(laterTurn, commands{
+			batch(t, "later", startsCall),
+			&event.OpenRunStream{Run: "answer", Thread: "t", Messages: event.RunMessages{Events: []event.Event{*approves("q")}}},
+		}),
+		want: event.CodeInterruptNotPending,
 	}, {
 		name: "the question of a child still expects an approval when it opens again",
 		commands: slices.Concat(running, commands{

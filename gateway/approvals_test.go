@@ -139,27 +139,33 @@ func TestOpenTurnCannotReplaceWhatIsApproved(t *testing.T) {
 	}
 }
 
+// refundMessages returns a field with one message that has the call c.
+func refundMessages(message string, euros int) string {
+	return fmt.Sprintf(`"messages":[{"id":%q,"role":"assistant","toolCalls":[`+
+		`{"id":"c","type":"function","function":{"name":"refund","arguments":"{\"euros\": %d}"}}]}]`, message, euros)
+}
+
+func refundSnapshot(message string, euros int) string {
+	return `{"type":"MESSAGES_SNAPSHOT",` + refundMessages(message, euros) + "}"
+}
+
 func TestSnapshotCannotChangeWhatIsApproved(t *testing.T) {
 	t.Parallel()
-	snapshot := func(message string, euros int) string {
-		return fmt.Sprintf(`{"type":"MESSAGES_SNAPSHOT","messages":[{"id":%q,"role":"assistant","toolCalls":[`+
-			`{"id":"c","type":"function","function":{"name":"refund","arguments":"{\"euros\": %d}"}}]}]}`, message, euros)
-	}
 	h := start(t)
 	h.must(200, "POST", "/v1/runs/first/events", turnIn("t", "", callOf("c", "refund", `{"euros":10}`), askAbout("q", "c")))
 	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
 	h.must(200, "POST", "/v1/runs/answer/events", turnIn("t", approved))
 	for _, message := range []string{"c", "other"} {
-		h.must(422, "POST", "/v1/runs/second/events", snapshot(message, 900))
+		h.must(422, "POST", "/v1/runs/second/events", refundSnapshot(message, 900))
 	}
-	if r := h.must(200, "POST", "/v1/append", `{"runId":"second","events":[`+snapshot("c", 900)+"]}\n"); !strings.Contains(string(r.body), "may not change") {
+	if r := h.must(200, "POST", "/v1/append", `{"runId":"second","events":[`+refundSnapshot("c", 900)+"]}\n"); !strings.Contains(string(r.body), "may not change") {
 		t.Errorf("the stream of appends answers %s", r.body)
 	}
-	h.must(200, "POST", "/v1/runs/second/events", snapshot("c", 10))
-	h.must(200, "POST", "/v1/runs/later/events", turnIn("t", "", snapshot("c", 900)))
+	h.must(200, "POST", "/v1/runs/second/events", refundSnapshot("c", 10))
+	h.must(200, "POST", "/v1/runs/later/events", turnIn("t", "", refundSnapshot("c", 900)))
 	h.has(h.get("/v1/runs/answer/transcript?scope=branch&at=1"), "messages.0.toolCalls.0.function.arguments", `"{\"euros\": 10}"`)
-	h.must(200, "POST", "/v1/runs/answer/events", snapshot("c", 7)+"\n"+turnEnds) // an approver's edit
-	h.must(200, "POST", "/v1/runs/second/events", snapshot("c", 900))
+	h.must(200, "POST", "/v1/runs/answer/events", refundSnapshot("c", 7)+"\n"+turnEnds) // an approver's edit
+	h.must(200, "POST", "/v1/runs/second/events", refundSnapshot("c", 900))
 }
 
 func TestApprovalOutlastsARepeatedInterrupt(t *testing.T) {
@@ -192,7 +198,7 @@ type overtakenReader struct {
 }
 
 func (r overtakenReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
-	admit func(fold func(context.Context) error) error,
+	admit func(ctx context.Context, fold func(context.Context) error) error,
 ) (event.Review, error) {
 	defer r.after()
 	return r.Reader.ReviewAnswers(ctx, thread, run, started, admit)
@@ -207,6 +213,82 @@ func TestTurnBetweenReviewAndProposal(t *testing.T) {
 		})
 		h = start(t, func(c *Config) { c.Reader = overtakenReader{c.Reader, turn} })
 		h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+		h.must(status, "POST", "/v1/runs", answerIn("t", approved))
+	}
+}
+
+func TestMessagesBetweenReviewAndProposal(t *testing.T) {
+	t.Parallel()
+	for events, status := range map[string]int{
+		turnIn("t", "", refundSnapshot("c", 900)):                                              409,
+		turnIn("t", "", refundSnapshot("c", 5)):                                                201,
+		`{"type":"RUN_STARTED","threadId":"t","input":{` + refundMessages("other", 900) + `}}`: 409,
+	} {
+		var h *harness
+		turn := sync.OnceFunc(func() { h.must(200, "POST", "/v1/runs/second/events", events) })
+		h = start(t, func(c *Config) { c.Reader = overtakenReader{c.Reader, turn} })
+		h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+		h.must(status, "POST", "/v1/runs", answerIn("t", approved))
+	}
+}
+
+func TestReviewsEndInAThreadThatAlwaysChanges(t *testing.T) {
+	t.Parallel()
+	var h *harness
+	snapshot := func() { h.must(200, "POST", "/v1/runs/second/events", refundSnapshot("c", 5)) }
+	h = start(t, func(c *Config) { c.Reader = overtakenReader{c.Reader, snapshot} })
+	h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
+	h.has(h.must(503, "POST", "/v1/runs", answerIn("t", approved)), "code", `"stale_review"`)
+}
+
+// lateApprovalReader calls a function after each search for approvals.
+type lateApprovalReader struct {
+	Reader
+	after func()
+}
+
+func (r lateApprovalReader) PrecedesApproval(thread event.ThreadID, run event.RunID) (bool, error) {
+	defer r.after()
+	return r.Reader.PrecedesApproval(thread, run)
+}
+
+func TestApprovalOvertakesASnapshot(t *testing.T) {
+	t.Parallel()
+	for name, write := range map[string]func(h *harness){
+		"changed": func(h *harness) { h.must(422, "POST", "/v1/runs/second/events", refundSnapshot("c", 900)) },
+		"same":    func(h *harness) { h.must(200, "POST", "/v1/runs/second/events", refundSnapshot("c", 5)) },
+		"durable stream": func(h *harness) {
+			h.has(h.post(422, "/streams/runs/second", list(wire(2, refundSnapshot("c", 900)))), "code", `"invalid_event"`)
+			h.post(204, "/streams/runs/second", list(wire(2, refundSnapshot("c", 5))))
+		},
+		"stream of appends": func(h *harness) {
+			s := h.appendStream()
+			for _, want := range []string{`"status":503`, "may not change"} {
+				s.send(turnLine("second", refundSnapshot("c", 900)))
+				s.expect("second", want)
+			}
+			s.end()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var h *harness
+			approve := sync.OnceFunc(func() { h.must(201, "POST", "/v1/runs", answerIn("t", approved)) })
+			h = start(t, func(c *Config) { c.Reader = lateApprovalReader{c.Reader, approve} })
+			h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+			h.put(201, "/streams/runs/second", list(wire(1, turnIn("t", ""))))
+			write(h)
+		})
+	}
+}
+
+func TestQueuedMessageCannotReplaceACall(t *testing.T) {
+	t.Parallel()
+	for euros, status := range map[int]int{900: 409, 5: 201} {
+		h := start(t)
+		h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+		h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
+		h.must(201, "POST", "/v1/runs", `{"threadId":"t","onBusy":"enqueue","input":{`+refundMessages("other", euros)+`}}`)
 		h.must(status, "POST", "/v1/runs", answerIn("t", approved))
 	}
 }

@@ -114,8 +114,14 @@ func decodeInterrupt(b []byte) (*Interrupt, error) {
 	return i, d.done("interrupt")
 }
 
-// Review returns what a review of the thread notes while it has so many open runs.
-func (t *ThreadHead) Review(open int) event.Review { return event.Review(t.Next) - event.Review(open) }
+// Review returns what a review of answers notes while the thread has so many open runs.
+func (t *ThreadHead) Review(open int) event.Review {
+	ended := uint64(t.Next) - uint64(open)
+	return event.Review(ended + t.CallLists)
+}
+
+// CallsReview returns what a review of listed calls notes.
+func (t *ThreadHead) CallsReview() event.Review { return event.Review(t.Approvals) }
 
 // InterruptKey names an interrupt: its id counts within its thread.
 type InterruptKey struct{ Thread, ID Fingerprint }

@@ -12,7 +12,7 @@ import (
 )
 
 // ThreadHead is the stored state of a thread, without its runs. It changes when a run is created, ends or is deleted, and
-// with interrupts and patches. Other appends do not write it.
+// with interrupts, patches and the events that it counts. Other appends do not write it.
 type ThreadHead struct {
 	ID       event.ThreadID // empty while no run is left
 	Next     event.Ordinal  // that the next run gets
@@ -26,27 +26,46 @@ type ThreadHead struct {
 
 	First event.Ordinal // the places before it are forgotten
 	Cycle uint64        // in which the thread began
+
+	// These counts show whether an [event.Review] is outdated. They only grow while the thread has interrupts.
+	Approvals uint64
+	CallLists uint64 // see [event.ListsCalls]
 }
 
 const (
 	threadVersion           = 1
 	threadVersionMetadata   = 2 // only clusters of event.LevelRetries have it
 	threadVersionForgetting = 3 // only clusters of event.LevelChanges have it
+	threadVersionReviews    = 4 // only clusters of event.LevelConversations have it
 )
+
+// version returns the oldest version that has all fields in use.
+func (t *ThreadHead) version() byte {
+	switch {
+	case t.Approvals > 0 || t.CallLists > 0:
+		return threadVersionReviews
+	case t.First > 0 || t.Cycle > 0:
+		return threadVersionForgetting
+	case t.Metadata != "":
+		return threadVersionMetadata
+	}
+	return threadVersion
+}
 
 func (t *ThreadHead) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(t.ID))}}
-	switch {
-	case t.First > 0 || t.Cycle > 0:
-		e.Byte(threadVersionForgetting)
+	version := t.version()
+	e.Byte(version)
+	if version >= threadVersionMetadata {
 		e.Text(t.Metadata)
+	}
+	if version >= threadVersionForgetting {
 		e.Uvarint(uint64(t.First))
 		e.Uvarint(t.Cycle)
-	case t.Metadata != "":
-		e.Byte(threadVersionMetadata)
-		e.Text(t.Metadata)
-	default:
-		e.Byte(threadVersion)
+	}
+	if version >= threadVersionReviews {
+		e.Uvarint(t.Approvals)
+		e.Uvarint(t.CallLists)
 	}
 	e.Text(string(t.ID))
 	e.Uvarint(uint64(t.Next))
@@ -60,14 +79,18 @@ func (t *ThreadHead) encode() []byte {
 func decodeThread(b []byte) (ThreadHead, error) {
 	d := Decoder{encoding.Read(b)}
 	var t ThreadHead
-	switch v := d.Byte(); v {
-	case threadVersion:
-	case threadVersionMetadata:
+	version := d.Byte()
+	if version < threadVersion || version > threadVersionReviews {
+		return ThreadHead{}, unknownVersion("a thread", version, threadVersionReviews)
+	}
+	if version >= threadVersionMetadata {
 		t.Metadata = d.Text()
-	case threadVersionForgetting:
-		t.Metadata, t.First, t.Cycle = d.Text(), event.Ordinal(d.Uvarint()), d.Uvarint()
-	default:
-		return ThreadHead{}, unknownVersion("a thread", v, threadVersionForgetting)
+	}
+	if version >= threadVersionForgetting {
+		t.First, t.Cycle = event.Ordinal(d.Uvarint()), d.Uvarint()
+	}
+	if version >= threadVersionReviews {
+		t.Approvals, t.CallLists = d.Uvarint(), d.Uvarint()
 	}
 	t.ID, t.Next, t.Live = event.ThreadID(d.Text()), event.Ordinal(d.Uvarint()), d.Uvarint()
 	t.Activity, t.Interrupts = event.Time(d.Varint()), d.Uvarint()

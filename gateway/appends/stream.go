@@ -311,9 +311,6 @@ func (s *stream) answer(lines []*line, answers []raftlog.Answer) {
 			if a.Result.Refusal != nil {
 				a.Err = a.Result.Refusal
 			}
-			if errors.Is(a.Err, event.ErrStaleVerdict) {
-				a.Err = response.ErrUnavailable // the review is outdated, and the client sends the line again
-			}
 		}
 		if a.Err == nil {
 			s.out = l.appendAnswer(s.out, &a.Result, s.api.Leases.RenewedBy(&l.Batch, &a.Result.Appended))

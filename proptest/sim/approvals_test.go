@@ -37,6 +37,7 @@ func situationsOfApprovals() (all []situation) {
 		"a call is replaced":                   "tool call again",
 		"an interrupt is replaced":             event.AskedByKey,
 		"an open turn meets an approval":       "needs another id",
+		"a snapshot meets an approval":         "may not change its call",
 	} {
 		all = append(all, situation{name, func(h *history) bool {
 			return slices.ContainsFunc(h.lines, func(l line) bool { return strings.Contains(l.text, text) })
@@ -94,12 +95,44 @@ func (s *simulation) approveRefunds(thread event.ThreadID) {
 		if i.RunID == listed[0].RunID {
 			age = "the newest"
 		}
+		if pick(d, true, false, false) {
+			s.rewriteCall(d, i)
+		}
 		err := s.sendRefundInput(d, thread, refundInput{InterruptID: i.InterruptID, Seen: i.ToolCall.Arguments, Resume: []map[string]any{{
 			"interruptId": i.InterruptID, "status": "resolved", "payload": true, "metadata": map[string]any{event.AskedByKey: i.RunID},
 		}}})
 		s.note(thread, fmt.Sprintf("staff approve %s of %s interrupt: %s", i.ToolCall.Arguments, age, verdict(err)), nil)
 		s.expect(thread, err, event.ErrInterruptNotPending)
 	}
+}
+
+// rewriteCall begins a turn whose snapshot changes the call of an interrupt. The snapshot is on its way when rewriteCall returns.
+func (s *simulation) rewriteCall(d dice, i event.ListedInterrupt) {
+	const snapshot = `{"type":"MESSAGES_SNAPSHOT","messages":[{"id":"m","role":"assistant","toolCalls":[` +
+		`{"id":%q,"type":"function","function":{"name":"refund","arguments":"{\"euros\":900}"}}]}]}`
+	var asked steps.Question
+	s.expect(i.ThreadID, json.Unmarshal(i.Interrupt.Interrupt, &asked))
+	run := event.RunID(fmt.Sprint("rewrite", s.words.Add(1)))
+	var seq uint64
+	write := func(raw string) error {
+		_, err := s.client.Append(s.ctx, event.Batch{
+			Run: run, Producer: &event.Producer{ID: "writer", Seq: seq}, Events: []event.Event{{Raw: []byte(raw)}},
+		})
+		if err == nil {
+			seq++
+		}
+		return err
+	}
+	_, err := s.client.CreateRun(s.ctx, client.NewRun{RunID: run, ThreadID: i.ThreadID, Agent: "unserved", KeepWaiting: true})
+	s.expect(i.ThreadID, err)
+	delay := pick(d, 0, d.upTo(10*time.Millisecond))
+	s.act(func() {
+		s.rest(delay)
+		err := write(fmt.Sprintf(snapshot, asked.ToolCallID))
+		s.note(i.ThreadID, fmt.Sprintf("%s changes %s: %s", run, asked.ToolCallID, verdict(err)), nil)
+		s.expect(i.ThreadID, err, event.ErrInvalidEvent)
+		s.expect(i.ThreadID, write(`{"type":"RUN_FINISHED"}`))
+	})
 }
 
 // sendRefundInput creates a run, which must end.

@@ -16,7 +16,7 @@ import (
 // [*event.InterruptNotPending] if another run has replaced an interrupt or its call. Apply finds all other flaws of an answer.
 // Usually the run that asked is the newest one, and no event is read. Otherwise admit gets the fold, and calls it when there is room.
 func (rd *ProjectionReader) ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
-	admit func(fold func(context.Context) error) error,
+	admit func(ctx context.Context, fold func(context.Context) error) error,
 ) (event.Review, error) {
 	for tries := 0; ; tries++ {
 		review, err := rd.reviewOnce(ctx, thread, run, started, admit)
@@ -39,13 +39,13 @@ func hasAnswered(s *state.State, id event.RunID) bool {
 }
 
 func (rd *ProjectionReader) reviewOnce(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
-	admit func(fold func(context.Context) error) error,
+	admit func(ctx context.Context, fold func(context.Context) error) error,
 ) (event.Review, error) {
 	review, approved, err := overtakenApprovals(ctx, rd.state, thread, run, started)
 	if err != nil || len(approved) == 0 {
 		return review, err
 	}
-	return review, admit(func(ctx context.Context) error { return rd.reviewApprovals(ctx, thread, approved) })
+	return review, admit(ctx, func(ctx context.Context) error { return rd.reviewApprovals(ctx, thread, approved) })
 }
 
 // reviewApprovals reviews the calls of each run that has asked.
@@ -55,7 +55,8 @@ func (rd *ProjectionReader) reviewApprovals(ctx context.Context, thread event.Th
 		return err
 	}
 	defer closeAll(all)
-	runs := heard(all, "")
+	// The messages of a queued run can still become a part of the answer's history.
+	runs := slices.DeleteFunc(slices.Clone(all), func(s *state.RunRead) bool { return s.Run.Dispatch.Unheard() && s.Run.Ended() })
 	for at, asker := range runs {
 		if interrupts := approved[asker.Run.SID]; interrupts != nil {
 			if err := rd.reviewCalls(ctx, runs[:at+1], runs[at+1:], interrupts); err != nil {

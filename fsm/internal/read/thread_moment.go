@@ -259,7 +259,10 @@ func (t *ThreadMoment) AllInterrupts() (map[stored.Fingerprint]*stored.Interrupt
 	return all, stored.ProveInterrupts(&t.head, all)
 }
 
-// Review returns what a review notes at this moment.
+// CallsReview returns what a review of listed calls notes at this moment.
+func (t *ThreadMoment) CallsReview() event.Review { return t.head.CallsReview() }
+
+// Review returns what a review of answers notes at this moment.
 func (t *ThreadMoment) Review() event.Review { return t.head.Review(len(t.open)) }
 
 // OpenAfter returns the open runs that were created after a run. It returns none if that run is not open.

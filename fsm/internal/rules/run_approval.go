@@ -8,8 +8,8 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 )
 
-// An approval covers only the call that the approver saw. An [event.Review] covers the runs that have ended. These rules cover
-// the open runs before the answer, whose events still become part of the answer's history.
+// An approval covers only the call that the approver saw. An [event.Review] covers the runs that have ended, and listed calls.
+// These rules cover the open runs before the answer, whose events still become part of the answer's history.
 
 // threadInterrupts has the interrupts of a thread by the hash of their ids.
 type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
@@ -25,7 +25,7 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 		}
 	}
 	for n := range events {
-		if e := &events[n]; startsCall(e) || e.Header.Dialogue != nil {
+		if e := &events[n]; startsCall(e) || e.Header.Dialogue != nil || mayListCalls(e) {
 			return checkAnswersBehind(tx, r, events)
 		}
 	}
@@ -36,6 +36,42 @@ func startsCall(e *event.Event) bool {
 	return e.Header.Type == event.TypeToolCallStart || e.Header.Type == event.TypeToolCallChunk
 }
 
+// mayListCalls is a cheap test before [event.ListsCalls].
+func mayListCalls(e *event.Event) bool {
+	return e.Header.Type == event.TypeMessagesSnapshot || e.Header.Type == event.TypeRunStarted
+}
+
+// countCallLists makes the reviews of answers outdated if events list calls.
+func countCallLists(tx *transaction, r *stored.Run, events []event.Event) error {
+	if tx.level < event.LevelConversations {
+		return nil
+	}
+	for n := range events {
+		if !mayListCalls(&events[n]) {
+			continue
+		}
+		if head, err := tx.state.FindThread(r.Thread); err != nil || head.Interrupts == 0 {
+			return err
+		}
+		if event.ListsCalls(&events[n]) {
+			t, err := writableThread(tx, r.Thread)
+			if err != nil {
+				return err
+			}
+			t.CallLists++
+			tx.effect(t.CallLists)
+		}
+	}
+	return nil
+}
+
+// lacksReview reports whether an event lists calls that no node has compared with the thread's approvals.
+func lacksReview(t *stored.ThreadHead, events []event.Event) bool {
+	return slices.ContainsFunc(events, func(e event.Event) bool {
+		return e.Header.CallsReview != t.CallsReview() && event.ListsCalls(&e)
+	})
+}
+
 // checkReview refuses answers whose review is outdated, and approvals of a call that an open run has begun to write again.
 func checkReview(tx *transaction, r *stored.Run, started *event.Event) (event.Refusal, error) {
 	t, err := tx.state.FindThread(r.Thread)
@@ -44,7 +80,7 @@ func checkReview(tx *transaction, r *stored.Run, started *event.Event) (event.Re
 	}
 	said, open := started.Header.Dialogue, tx.state.OpenRuns.InThread(r.Thread)
 	if said.Review != 0 && said.Review != t.Review(len(open)) {
-		return &event.StaleVerdict{}, nil
+		return &event.StaleReview{}, nil
 	}
 	all, err := tx.state.InterruptsOf(&t, r.Thread)
 	if err != nil {
@@ -91,6 +127,9 @@ func checkAnswersBehind(tx *transaction, r *stored.Run, events []event.Event) (e
 	}
 	for _, id := range stored.SortedKeys(approved) {
 		i := approved[id]
+		if i.Call != "" && createdBefore(r.SID, i.ApprovedBy) && lacksReview(&t, events) {
+			return &event.StaleReview{}, nil
+		}
 		if hasApproval(all, r.SID, i.Call) {
 			continue
 		}

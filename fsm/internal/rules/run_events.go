@@ -41,12 +41,17 @@ func walkEvents(tx *transaction, r *stored.Run, events []event.Event) (*event.Wa
 func checkEvents(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (*event.Walk, event.Refusal, error) {
 	walk, refusal, err := walkEvents(tx, r, events)
 	if refusal == nil && err == nil {
-		refusal, err = checkAnswers(tx, r, events, sender)
-	}
-	if refusal == nil && err == nil {
-		refusal, err = checkApprovals(tx, r, events)
+		refusal, err = checkDialogue(tx, r, events, sender)
 	}
 	return walk, refusal, err
+}
+
+// checkDialogue compares events with the interrupts of their thread.
+func checkDialogue(tx *transaction, r *stored.Run, events []event.Event, sender *event.Sender) (event.Refusal, error) {
+	if refusal, err := checkAnswers(tx, r, events, sender); refusal != nil || err != nil {
+		return refusal, err
+	}
+	return checkApprovals(tx, r, events)
 }
 
 // addBareEvent adds an event that was sent without a record around it. An empty run becomes a run of bare events. r
@@ -72,6 +77,9 @@ func addEvent(tx *transaction, r *stored.Run, raw []byte) {
 // be the active overlay's copy.
 func concludeEvents(tx *transaction, r *stored.Run, first event.Offset, events []event.Event, walk *event.Walk) error {
 	if err := noteDialogue(tx, r, first, events); err != nil {
+		return err
+	}
+	if err := countCallLists(tx, r, events); err != nil {
 		return err
 	}
 	if noteWriter(tx, r, first, events); r.Tail > 1 { // a host without a lease has got it

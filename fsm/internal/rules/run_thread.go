@@ -193,6 +193,7 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptResolved, r.ID, r.SID, at
 			if decision := decisions[i.ID]; decision.Permits {
 				i.ApprovedBy, i.Pinned = r.SID, decision.AskedBy != ""
+				t.Approvals++
 			}
 			if answer.Cancelled {
 				i.Status = event.InterruptCancelled

@@ -73,7 +73,7 @@ func openNewRunStream(tx *transaction, position int, c *event.OpenRunStream) (ev
 	case c.Closed && (walk == nil || !walk.Ended()):
 		return refuse(&event.InvalidEvent{Reason: "a run is closed by its terminal event, which is not there"}), nil
 	}
-	if refusal, err := checkAnswers(tx, r, c.Messages.Events, c.Sender); refusal != nil || err != nil {
+	if refusal, err := checkDialogue(tx, r, c.Messages.Events, c.Sender); refusal != nil || err != nil {
 		return event.Result{Refusal: refusal}, err
 	}
 	if events := c.Messages.Events; len(events) > 0 {
@@ -138,7 +138,7 @@ func appendRunStream(tx *transaction, c *event.AppendRunStream) (event.Result, e
 	}
 	walk, refusal, err := checkMessages(tx, r, &c.Messages)
 	if refusal == nil && err == nil {
-		refusal, err = checkAnswers(tx, r, c.Messages.Events, nil)
+		refusal, err = checkDialogue(tx, r, c.Messages.Events, nil)
 	}
 	if refusal == nil && err == nil {
 		refusal, err = checkLateEnd(tx, r, walk)

@@ -15,14 +15,14 @@ type Reader interface {
 	// ReviewAnswers returns an *event.InterruptNotPending if another run has replaced an answered interrupt or its call.
 	// It reads events only within admit.
 	ReviewAnswers(ctx context.Context, thread event.ThreadID, run event.RunID, started *event.Event,
-		admit func(fold func(context.Context) error) error) (event.Review, error)
+		admit func(ctx context.Context, fold func(context.Context) error) error) (event.Review, error)
 	// PrecedesApproval reports whether the approval of a call waits behind an open run.
 	PrecedesApproval(thread event.ThreadID, run event.RunID) (bool, error)
-	// ReviewSnapshots returns an *event.InvalidEvent if a MESSAGES_SNAPSHOT changes such a call.
-	ReviewSnapshots(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) error
+	// ReviewCallLists returns an *event.InvalidEvent if the messages of an event change such a call.
+	ReviewCallLists(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) (event.Review, error)
 }
 
-// Proposer reviews the answers and snapshots of a command, and then hands it to Next.
+// Proposer reviews the answers and the listed calls of a command, and then hands it to Next.
 type Proposer struct {
 	Next   replica.Proposer
 	Reader Reader
@@ -30,60 +30,59 @@ type Proposer struct {
 	Folds  *flow.Folds
 }
 
-// Propose implements [replica.Proposer]. It reviews cmd again if a run of the thread has ended meanwhile.
+// maxReviews ends the reviews of a command in a thread that changes all the time. The client then sends it again.
+const maxReviews = 16
+
+// Propose implements [replica.Proposer]. It reviews cmd again if Apply finds a review outdated or missing.
 func (p *Proposer) Propose(ctx context.Context, cmd event.Command) (event.Result, error) {
-	if err := p.reviewSnapshots(ctx, cmd); err != nil {
-		return event.Result{}, err
-	}
-	if _, err := p.review(ctx, cmd); err != nil {
-		return event.Result{}, err
-	}
-	for {
+	for range maxReviews {
+		if err := p.reviewAnswers(ctx, cmd); err != nil {
+			return event.Result{}, err
+		}
+		if err := p.reviewCallLists(ctx, cmd); err != nil {
+			return event.Result{}, err
+		}
 		res, err := p.Next.Propose(ctx, cmd)
-		if err != nil || !errors.Is(res.Refusal, event.ErrStaleVerdict) {
+		if err != nil || !errors.Is(res.Refusal, event.ErrStaleReview) {
 			return res, err
 		}
-		switch noted, err := p.review(ctx, cmd); {
-		case err != nil:
+		if err := p.State.Freshen(ctx); err != nil {
 			return event.Result{}, err
-		case !noted:
-			return res, nil
 		}
 	}
+	return event.Result{Refusal: &event.StaleReview{}}, nil
 }
 
-// review checks the answers of a command, and notes the review in its event. noted is false if the command has not changed.
-func (p *Proposer) review(ctx context.Context, cmd event.Command) (noted bool, err error) {
+// reviewAnswers checks the answers of a command, and notes the review in their event.
+func (p *Proposer) reviewAnswers(ctx context.Context, cmd event.Command) error {
 	run, thread, started := answersOf(cmd)
 	if started == nil {
-		return false, nil
+		return nil
 	}
 	if err := p.State.Freshen(ctx); err != nil {
-		return false, err
+		return err
 	}
 	if thread == "" {
 		head, err := p.State.Runs.RunHead(ctx, run)
 		if err != nil && !errors.Is(err, event.ErrRunNotFound) {
-			return false, err
+			return err
 		}
 		thread = cmp.Or(head.ThreadID, started.Header.ThreadID, event.ThreadID(run))
 	}
-	admit := func(fold func(context.Context) error) error {
-		free, err := p.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { return nil, fold(ctx) })
-		if err == nil {
-			free()
-		}
-		return err
+	review, err := p.Reader.ReviewAnswers(ctx, thread, run, started, p.admit)
+	if err == nil && p.State.Runs.Roster().Level >= event.LevelConversations {
+		started.Header.Dialogue.Review = review
 	}
-	review, err := p.Reader.ReviewAnswers(ctx, thread, run, started, admit)
-	if err != nil {
-		return false, err
+	return err
+}
+
+// admit calls fold when the readers have room.
+func (p *Proposer) admit(ctx context.Context, fold func(context.Context) error) error {
+	free, err := p.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) { return nil, fold(ctx) })
+	if err == nil {
+		free()
 	}
-	if p.State.Runs.Roster().Level < event.LevelConversations || review == started.Header.Dialogue.Review {
-		return false, nil
-	}
-	started.Header.Dialogue.Review = review
-	return true, nil
+	return err
 }
 
 // Needed reports whether an append must go through [Proposer.Propose]. If that is unknown, Propose reports the cause.

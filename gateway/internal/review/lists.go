@@ -3,31 +3,46 @@ package review
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/runlog/runlog/event"
 )
 
-// reviewSnapshots rejects an append whose MESSAGES_SNAPSHOT changes a call that a later run has approved.
-func (p *Proposer) reviewSnapshots(ctx context.Context, cmd event.Command) error {
+// reviewCallLists rejects an append whose messages change a call that a later run has approved. It notes the review in the events.
+func (p *Proposer) reviewCallLists(ctx context.Context, cmd event.Command) error {
 	run, events := appendedBy(cmd)
 	thread, err := p.threadAtRisk(ctx, run, events)
 	if thread == "" {
 		return err
 	}
-	free, err := p.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
-		return nil, p.Reader.ReviewSnapshots(ctx, thread, run, events)
+	var review event.Review
+	err = p.admit(ctx, func(ctx context.Context) (err error) {
+		review, err = p.Reader.ReviewCallLists(ctx, thread, run, events)
+		return err
 	})
-	if err == nil {
-		free()
+	if err != nil {
+		return err
 	}
-	return err
+	for n := range events {
+		if event.ListsCalls(&events[n]) {
+			events[n].Header.CallsReview = review
+		}
+	}
+	return nil
 }
 
-// threadAtRisk returns the thread of a run if the events have a snapshot, and an approval waits behind the run. Some frameworks
-// write a snapshot in each turn, so it waits neither for the leader nor for a slot of the readers.
+func listCalls(events []event.Event) bool {
+	for n := range events {
+		if event.ListsCalls(&events[n]) {
+			return true
+		}
+	}
+	return false
+}
+
+// threadAtRisk returns the thread of a run if the events list calls, and an approval waits behind the run. Some frameworks write a
+// snapshot in each turn, so it waits neither for the leader nor for a slot of the readers. Apply notices a missed approval.
 func (p *Proposer) threadAtRisk(ctx context.Context, run event.RunID, events []event.Event) (event.ThreadID, error) {
-	if !slices.ContainsFunc(events, func(e event.Event) bool { return e.Header.Type == event.TypeMessagesSnapshot }) {
+	if !listCalls(events) {
 		return "", nil
 	}
 	head, err := p.State.Runs.RunHead(ctx, run)

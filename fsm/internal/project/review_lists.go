@@ -15,26 +15,28 @@ import (
 
 // PrecedesApproval reports whether the approval of a call waits behind an open run. It reads no event.
 func (rd *ProjectionReader) PrecedesApproval(thread event.ThreadID, run event.RunID) (bool, error) {
-	approved, err := approvalsBehind(rd.state, thread, run)
+	_, approved, err := approvalsBehind(rd.state, thread, run)
 	return len(approved) > 0, rd.state.NoteDamage(err)
 }
 
-// ReviewSnapshots checks the next events of a run. The error is an [*event.InvalidEvent] if a MESSAGES_SNAPSHOT changes a call
-// whose approval waits behind that run. Apply cannot tell such a snapshot from one that only repeats the call.
-func (rd *ProjectionReader) ReviewSnapshots(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) error {
+// ReviewCallLists checks the next events of a run. The error is an [*event.InvalidEvent] if one that [event.ListsCalls] changes a
+// call whose approval waits behind that run. Apply cannot tell such an event from one that only repeats the call.
+func (rd *ProjectionReader) ReviewCallLists(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) (event.Review, error) {
 	for tries := 0; ; tries++ {
-		err := rd.reviewSnapshotsOnce(ctx, thread, run, events)
+		review, approved, err := approvalsBehind(rd.state, thread, run)
+		if err == nil && len(approved) > 0 {
+			err = rd.reviewListsOnce(ctx, thread, run, approved, events)
+		}
 		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
-			return rd.state.NoteDamage(err)
+			return review, rd.state.NoteDamage(err)
 		}
 	}
 }
 
-func (rd *ProjectionReader) reviewSnapshotsOnce(ctx context.Context, thread event.ThreadID, run event.RunID, events []event.Event) error {
-	approved, err := approvalsBehind(rd.state, thread, run)
-	if err != nil || len(approved) == 0 {
-		return err
-	}
+// approvedCalls has the interrupts whose calls are approved, by the runs that asked.
+type approvedCalls map[stored.StreamID][]*stored.Interrupt
+
+func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.ThreadID, run event.RunID, approved approvedCalls, events []event.Event) error {
 	all, err := rd.readThread(ctx, thread)
 	if err != nil {
 		return err
@@ -44,7 +46,7 @@ func (rd *ProjectionReader) reviewSnapshotsOnce(ctx context.Context, thread even
 	runs = runs[:1+slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.ID == run })]
 	for at, asker := range runs {
 		if interrupts := approved[asker.Run.SID]; interrupts != nil {
-			if err := rd.trySnapshots(ctx, runs, at, interrupts, events); err != nil {
+			if err := rd.tryLists(ctx, runs, at, interrupts, events); err != nil {
 				return err
 			}
 		}
@@ -52,32 +54,32 @@ func (rd *ProjectionReader) reviewSnapshotsOnce(ctx context.Context, thread even
 	return nil
 }
 
-// approvalsBehind returns the interrupts whose calls the open runs after an open run have approved, by the runs that asked.
-func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (map[stored.StreamID][]*stored.Interrupt, error) {
+// approvalsBehind returns the calls that the open runs after an open run have approved.
+func approvalsBehind(s *state.State, thread event.ThreadID, run event.RunID) (event.Review, approvedCalls, error) {
 	t, err := read.NewThreadMoment(s, thread)
 	if err != nil {
-		return nil, err
+		return 0, nil, err
 	}
 	defer t.Close()
 	behind := t.OpenAfter(run)
 	if len(behind) == 0 {
-		return nil, nil
+		return 0, nil, nil
 	}
 	interrupts, err := t.AllInterrupts()
 	if err != nil {
-		return nil, err
+		return 0, nil, err
 	}
-	approved := make(map[stored.StreamID][]*stored.Interrupt)
+	approved := make(approvedCalls)
 	for _, i := range interrupts {
 		if i.Call != "" && slices.ContainsFunc(behind, func(o *stored.OpenRun) bool { return o.SID == i.ApprovedBy }) {
 			approved[i.AskedBy] = append(approved[i.AskedBy], i)
 		}
 	}
-	return approved, nil
+	return t.CallsReview(), approved, nil
 }
 
-// trySnapshots adds the snapshots among events to the transcript of runs, and watches the calls about which runs[asker] has asked.
-func (rd *ProjectionReader) trySnapshots(ctx context.Context, runs []*state.RunRead, asker int, interrupts []*stored.Interrupt, events []event.Event) error {
+// tryLists adds the events that list calls to the transcript of runs, and watches the calls about which runs[asker] has asked.
+func (rd *ProjectionReader) tryLists(ctx context.Context, runs []*state.RunRead, asker int, interrupts []*stored.Interrupt, events []event.Event) error {
 	tail := runs[len(runs)-1].Run.Tail
 	if err := reserveFold(ctx, projection.KindTranscript, tail, runs...); err != nil {
 		return err
@@ -99,12 +101,16 @@ func (rd *ProjectionReader) trySnapshots(ctx context.Context, runs []*state.RunR
 		watch.Replaced() // the review of the approval has accepted the changes so far
 	}
 	for n := range events {
-		if events[n].Header.Type != event.TypeMessagesSnapshot {
+		if !event.ListsCalls(&events[n]) {
 			continue
 		}
-		transcript.Apply(event.Record{Offset: tail + event.Offset(n), Raw: events[n].Raw})
+		raw := events[n].Raw
+		if _, bare, ok := event.Unwrap(raw); ok {
+			raw = bare
+		}
+		transcript.Apply(event.Record{Offset: tail + event.Offset(n), Raw: raw})
 		if at := slices.IndexFunc(watches, (*projection.CallWatch).Replaced); at >= 0 {
-			const reason = "another open run has the answer to interrupt %q, so a snapshot may not change its call"
+			const reason = "another open run has the answer to interrupt %q, so these messages may not change its call"
 			return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, interrupts[at].ID)}
 		}
 	}
