@@ -24,6 +24,19 @@ export async function startOfView({ messages, runIds }) {
   return Object(summary?.content).before;
 }
 
+/**
+ * Returns where the runs of a branch are among its shown messages. A run begins before one message, and ends before the message
+ * `next`. "" is the end of the branch.
+ * @param {Branch} branch @returns {Map<string, {before: string, next: string}>}
+ */
+export function turnsOf({ messages, messagesOmitted, messageRunIds = [], runIds }) {
+  const places = new Map(runIds.map((id, i) => [id, i]));
+  const placeOf = (/** @type {number} */ message) => places.get(messageRunIds[message]) ?? -1;
+  const firstFrom = (/** @type {number} */ place) => messages.find((m, i) => m.role !== "tool" && placeOf(i) >= place)?.id ?? "";
+  const shown = [...places].filter(([, place]) => !messagesOmitted || place >= placeOf(0));
+  return new Map(shown.map(([runId, place]) => [runId, { before: firstFrom(place), next: firstFrom(place + 1) }]));
+}
+
 export class Versions {
   /** The run that each run follows, the oldest first. It is "" at the beginning of a branch. @type {Map<string, string>} */
   #follows = new Map();
@@ -33,7 +46,7 @@ export class Versions {
   #marks = new Map();
 
   /** @param {Branch} branch @param {Run[]} runs of the thread, the newest first */
-  constructor({ messages, messagesOmitted, messageRunIds = [], runIds }, runs) {
+  constructor(branch, runs) {
     let previous = "";
     for (const { runId, parentRunId } of inTurnOrder(runs)) {
       const followed = parentRunId ?? previous;
@@ -41,11 +54,8 @@ export class Versions {
       this.#next.set(this.#follows.get(runId), [...this.#versionsOf(runId), runId]);
       previous = runId;
     }
-    const places = new Map(runIds.map((id, i) => [id, i]));
-    const placeOf = (/** @type {number} */ message) => places.get(messageRunIds[message]) ?? -1;
-    for (const [runId, place] of places) {
-      if (messagesOmitted && place < placeOf(0) || this.#versionsOf(runId).length < 2) continue;
-      const before = messages.find((m, i) => m.role !== "tool" && placeOf(i) >= place)?.id ?? "";
+    for (const [runId, { before }] of turnsOf(branch)) {
+      if (this.#versionsOf(runId).length < 2) continue;
       this.#marks.set(before, [...this.#marks.get(before) ?? [], runId]);
     }
   }

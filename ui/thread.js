@@ -1,8 +1,10 @@
 // One thread: one branch of its conversation, its runs, and its questions.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { inTurnOrder, isSummary, readBranch, startOfView, Versions } from "./branch.js";
+import { Causes } from "./causes.js";
 import { copyCurl, curl } from "./copy.js";
 import { downloadMarkdown } from "./download.js";
+import { FailedTurns } from "./failed-turns.js";
 import { metadataChips } from "./metadata.js";
 import { whoIs } from "./node/caller.js";
 import { soon } from "./node/changes.js";
@@ -30,7 +32,7 @@ const viewMark = html`<p class="turning" role="note" data-summarized>The model's
 /** @param {Frame} frame */
 export async function open(frame) {
   const path = threadPath(frame.id), head = frame.query.get("head");
-  const calls = new AskedCalls(frame.id);
+  const calls = new AskedCalls(frame.id), causes = new Causes(frame.draw);
   let most = first;
   const read = async () => {
     /** @type {Thread} */
@@ -69,7 +71,9 @@ export async function open(frame) {
     const { messages, messagesOmitted: omitted = 0, messageRunIds = [], missingRunId } = branch, versions = new Versions(branch, known?.runs ?? thread.runs);
     const runIds = new Map(messageRunIds.map((runId, i) => [messages[i].id, runId]));
     const firstSeen = viewStart.want(messages.flatMap((m, i) => isSummary(m) ? [m.id, messageRunIds[i]] : []).join());
-    const above = (/** @type {Message} */ m) => html`${versions.above(m.id)}${m.id === firstSeen ? viewMark : nothing}`;
+    const failed = new FailedTurns(branch, known?.runs ?? thread.runs);
+    void causes.read(failed.runs);
+    const above = (/** @type {Message} */ m) => html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === firstSeen ? viewMark : nothing}`;
     return html`<section class="run" data-thread-id=${frame.id}>
       <div class="bar">${title.draw(thread)}${thread.activeRun ? status(thread.activeRun) : nothing}<span class="space"></span>
         ${head ? nothing : downloadMarkdown(frame, `${path}/markdown`, frame.id)}${copyCurl(() => curl(path))}</div>
@@ -81,7 +85,7 @@ export async function open(frame) {
         <div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
           ${missingRunId && omitted === 0 ? html`<p class="turning" role="note">This branch follows the run ${missingRunId}, which the thread does not have.</p>` : nothing}
           ${transcript({ messages, omitted, tools: [], run, now: Date.now(), runIds, above, more })}
-          ${versions.above("")}
+          ${versions.above("")}${failed.above("", causes)}
           ${head ? html`<p class="turning" role="note">This version ends here. <a href=${location.pathname}>Show the newest one</a></p>` : queue(thread.queued ?? [])}
           ${scroll.atEnd ? nothing : html`<button class="newest" @click=${() => { scroll.atEnd = true; frame.draw(); }}>↓ Newest</button>`}</div>
         <div class="panel" tabindex="0">${answered(questions.filter(isAnswered))}<table class="list" aria-label="Runs">

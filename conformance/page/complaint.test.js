@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
 import { runlog } from "../../js/index.js";
-import { accessible, applied, closePages, cluster, darkAndNarrow, open, stop, until } from "./stage.js";
+import { accessible, applied, closePages, cluster, darkAndNarrow, open, stop, until, Writer } from "./stage.js";
 
 const log = runlog(cluster.urls);
 const pixel = "data:image/gif;base64,R0lGODlhAQABAIAAAP8AAAAAACwAAAAAAQABAAACAkQBADs=";
@@ -118,4 +118,43 @@ test("a finished tool offers no retry, because the node rejects it", async () =>
   const from = String(await steps.filter({ hasText: "weather" }).getAttribute("data-step"));
   await assert.rejects(log.retry("forecast", { from, force: true }), (/** @type {any} */ e) => e.problem.reason === "cannot_undo");
   assert.deepEqual(await steps.filter({ hasText: "Retry from here" }).locator(".name").allTextContents(), ["model", "answer"]);
+});
+
+test("a conversation marks each failed turn, until a retry continues it", async () => {
+  let isDown = false;
+  void log.serve((run) => run.step("model", (step) => isDown ? assert.fail("<b>No quota</b>") : step.text("Gladly")), { agent: "moody", onEnd() {} });
+  const turn = (/** @type {string} */ id) => say(id, id, `Message ${id}`, { threadId: "chat-8", agent: "moody" });
+  isDown = true;
+  await assert.rejects(turn("one"));
+  isDown = false;
+  await turn("two");
+  await applied();
+  const { page, errors } = await open("/ui/threads/chat-8", { prepare: darkAndNarrow });
+  isDown = true;
+  await assert.rejects(turn("three"));
+  const shown = page.getByRole("log"), marks = shown.locator("[data-failed-run]");
+  await shown.filter({ hasText: /Message one.*turn failed.*<b>No quota.*Message two.*Gladly.*Message three.*turn failed.*No quota/s }).waitFor();
+  await accessible(page);
+
+  isDown = false;
+  await log.retry("three");
+  await marks.nth(1).waitFor({ state: "detached" });
+  assert.equal(await marks.getByRole("link").getAttribute("href"), "/ui/runs/one");
+  assert.deepEqual(errors, []);
+});
+
+test("a failed model call is one step, and names have no hashes", async () => {
+  const [hash, busy] = [":0123abcd", "Error: overloaded"];
+  const finished = [`model${hash.repeat(3)}`, `model${hash.repeat(4)}`, `call:search${hash}`, `%agent:Critic${hash}4567:1:model`, `%steer:${crypto.randomUUID()}`, `order${hash}`];
+  const errorsOfModels = [busy, `TanStack AI has given up: ${busy}`, busy, busy, busy, `The AI SDK has given up: ${busy}`, "The AI SDK has given up: timeout"];
+  const outcomes = [...finished.map((label) => ({ step: `${label}#1`, value: 1 })), ...errorsOfModels.map((error, n) => ({ step: `model#${n + 1}`, error }))];
+  const records = outcomes.flatMap((outcome) => [{ begin: outcome.step }, outcome]).map((event) => ({ type: "RAW", source: "runlog.record", event }));
+  const run = await Writer.create("overloaded");
+  await run.add(...records, { type: "RUN_ERROR", message: "failed" });
+  await applied();
+  const { page } = await open("/ui/runs/overloaded?tab=steps"), names = page.locator("li[data-step] .what");
+  await names.first().waitFor();
+  assert.deepEqual(await names.allTextContents(), [
+    "model", "model", "call:search", "agent:Critic:1:model", "steer", `order${hash}`, "model failed", "model failed 3 attempts", "model failed",
+  ]);
 });

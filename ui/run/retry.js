@@ -3,6 +3,7 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { hasLevel, isUpgraded, lifetimesLevel, may } from "../node/caller.js";
 import { Latest } from "../node/latest.js";
 import { get, post, Problem, runPath } from "../node/request.js";
+import { withoutHashes } from "./steps.js";
 
 /** @import { Frame, Run, Step } from "../types.d.ts" */
 
@@ -87,7 +88,7 @@ export class Retry {
 
 /** Explains a refusal that force passes. It is empty for all others. @param {Problem} refusal */
 function riskOf({ body }) {
-  const risk = risks.get(body?.reason)?.(body?.step) ?? "";
+  const risk = risks.get(body?.reason)?.(body?.step && withoutHashes(body.step)) ?? "";
   return risk && body?.childRunId ? `This concerns the child ${body.childRunId}. ${risk}` : risk;
 }
 

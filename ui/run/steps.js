@@ -15,12 +15,42 @@ export const noSteps = { steps: [] };
 export async function stepsOf(run) {
   if (!may("write", run)) return noSteps;
   try {
-    return await getExact(`${runPath(run.runId)}/steps`);
+    /** @type {StepsAnswer} */
+    const answer = await getExact(`${runPath(run.runId)}/steps`);
+    return { ...answer, steps: joinFailedCalls(answer.steps) };
   } catch (e) {
     // A ticket can name a grant that its key does not have, and an older node does not know the route.
     if (!isTemporary(e) || e instanceof Problem && e.code === "upgrade_pending") return noSteps;
     throw e;
   }
+}
+
+/** The mark that js/src/steps/loop-steps.js stores when the loop of a framework ends with an error. */
+const gaveUp = /^(The AI SDK|TanStack AI) has given up: /;
+
+/**
+ * Makes one step of a model call that has ended its framework's loop. The log has a failed step for each request of the
+ * framework, and one more that only tells the next host not to try again.
+ * @param {Step[]} steps
+ */
+function joinFailedCalls(steps) {
+  const shown = new Map(steps.map((step) => [step.name, step]));
+  /** The last model steps that have failed in a row, by their parent. @type {Map<string | undefined, Step[]>} */
+  const failed = new Map();
+  for (const step of steps.filter(({ label }) => label === "model")) {
+    const requests = failed.get(step.parent) ?? [], isMark = gaveUp.test(step.error ?? "");
+    failed.set(step.parent, step.status === "failed" && !isMark ? [...requests, step] : []);
+    if (!isMark || requests.length === 0) continue;
+    for (const { name } of [...requests.slice(1), step]) shown.delete(name);
+    shown.set(requests[0].name, asAttempts(requests));
+  }
+  return [...shown.values()];
+}
+
+/** Returns the first of some failed steps, with the attempts and the tokens of all. @param {Step[]} steps @returns {Step} */
+function asAttempts(steps) {
+  const { endedAt, error, stack } = steps[steps.length - 1];
+  return { ...steps[0], endedAt, error, stack, attempts: steps.flatMap((s) => s.attempts), usage: steps.flatMap((s) => s.usage ?? []) };
 }
 
 /**
@@ -61,16 +91,27 @@ const isWait = ({ until, attempts }) => until !== undefined && attempts.every((a
 /** How often a step was tried. @param {Step} step */
 export const tries = (step) => isWait(step) ? 1 : step.attempts.length + (step.attemptsOmitted ?? 0);
 
+/** What the packages add to the name of a step, so that the next host finds it again. */
+const hashes = [
+  /(?<=(^|\/)model)(:[0-9a-f]{8}){3,4}(?=#|$)/g, // of a request of the durable fetch
+  /(?<=(^|\/)call:[^#]+):[0-9a-f]{8}(?=#|$)/g, // of the arguments of a tool
+  /(?<=%agent:[^#]+):[0-9a-f]{12}(?=:\d+:)/g, // of the input of an inner agent
+  /(?<=%steer):[0-9a-f-]{36}(?=#|$)/g, // the id of a graph's checkpoint
+];
+
+/** @param {string} name of a step, or its label */
+export const withoutHashes = (name) => hashes.reduce((rest, hash) => rest.replace(hash, ""), name);
+
 /**
  * Returns a function that names a step. The packages put the id of a call into a label, as in "tool:c1", and begin their own
- * labels with "%". The durable fetch adds three hashes to "model".
+ * labels with "%".
  * @param {NamedCall[]} calls
  */
 export function namer(calls) {
   const names = new Map(calls.map((c) => [c.toolCallId, c.name]));
   return (/** @type {Step} */ { label }) => {
-    const [, kind, id] = label.match(/^(tool|execute|result|repair):(.*)$/s) ?? [], tool = names.get(id);
-    return !tool ? label.replace(/^%(graph:)?|(?<=^model)(:[0-9a-f]{8}){3}$/, "") : kind === "tool" ? tool : `${kind}: ${tool}`;
+    const [, kind, id] = label.match(/^(tool|execute|result|repair|denial):(.*)$/s) ?? [], tool = names.get(id);
+    return !tool ? withoutHashes(label).replace(/^%(graph:)?/, "") : kind === "tool" ? tool : `${kind}: ${tool}`;
   };
 }
 

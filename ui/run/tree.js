@@ -6,7 +6,7 @@ import { bytes, count, counting, dateAndTime, duration, epochMark, exactClock, n
 import { sumOf, tokensInWords } from "../tokens.js";
 import { answerLine, answerPart, toldOf, toldParts } from "./model.js";
 import { Scale } from "./scale.js";
-import { isOpen, namer, spansOf, statusOf, treeOf, tries } from "./steps.js";
+import { isOpen, namer, spansOf, statusOf, treeOf, tries, withoutHashes } from "./steps.js";
 
 /** @import { Drawn, NamedCall, Step, Told } from "../types.d.ts" */
 /** @import { Outline } from "./outline.js" */
@@ -52,7 +52,7 @@ export class Tree {
     const calls = new Map(tools.map((t) => [t.toolCallId, t]));
     const label = (/** @type {string} */ name) => {
       const tool = calls.get(steps.find((s) => s.name === name)?.toolCallId ?? "");
-      return tool ? `${tool.name} (${name})` : name;
+      return tool ? `${tool.name} (${name})` : withoutHashes(name);
     };
     return html`${shown.retryOf ? html`<p class="dim before">The steps that had finished before are in <a href="/ui/runs/${encodeURIComponent(shown.retryOf)}?tab=steps">the run that this one retries</a>.</p>` : nothing}
       ${rows.length < all.length ? html`<button class="earlier" @click=${() => { this.#most = rows.length + first; this.draw(); }}>${count(all.length - rows.length, "earlier step")}</button>` : nothing}

@@ -1,0 +1,27 @@
+// The lines in a conversation that say where a turn has failed, and why.
+import { html } from "./libraries/lit-html/lit-html.js";
+import { turnsOf } from "./branch.js";
+
+/** @import { Branch } from "./branch.js" */
+/** @import { Causes } from "./causes.js" */
+/** @import { Run } from "./types.d.ts" */
+
+export class FailedTurns {
+  /** The failed and lost runs among the shown messages, the newest first. A retry stands for the run that it continues. */
+  runs;
+  #turns;
+
+  /** @param {Branch} branch @param {Run[]} runs of the thread, the newest first */
+  constructor(branch, runs) {
+    this.#turns = turnsOf(branch);
+    const shown = runs.filter((r) => this.#turns.has(r.runId)), retried = new Set(shown.map((r) => r.retryOf));
+    this.runs = shown.filter((r) => (r.status === "failed" || r.status === "lost") && !retried.has(r.runId));
+  }
+
+  /** @param {string} messageId "" is the end of the branch @param {Causes} causes */
+  above(messageId, causes) {
+    return this.runs.filter((r) => this.#turns.get(r.runId)?.next === messageId).reverse().map((run) =>
+      html`<p class="failed-turn" role="note" data-failed-run=${run.runId}><a href="/ui/runs/${encodeURIComponent(run.runId)}">Show the run</a>
+        <b class="bad">This turn ${run.status === "lost" ? "was lost" : "failed"}.</b> ${causes.of(run)}</p>`);
+  }
+}
