@@ -58,7 +58,7 @@ class Cluster:
         assert not warnings, "\n".join(warnings)
 
     def command(self, *arguments: object) -> str:
-        env = {**os.environ, "RUNLOG_ACCESS": str(self.operator)}
+        env = {**os.environ, "RUNLOG_ACCESS": str(self.operator)} if self.secure else None
         done = subprocess.run([self.binary, *map(str, arguments)], env=env, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()

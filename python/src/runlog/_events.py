@@ -110,3 +110,13 @@ def as_text(value: Any) -> str:
 def has_summary(messages: list[Json]) -> bool:
     """Returns whether a summary replaces the older messages of a conversation."""
     return any(SUMMARY in (message.get("metadata") or ()) for message in messages)
+
+
+def text_start(message_id: str) -> Json:
+    """Returns the event that starts a text of the assistant."""
+    return {"type": "TEXT_MESSAGE_START", "messageId": message_id, "role": "assistant"}
+
+
+def withdrawal_events(message_id: str) -> list[Json]:
+    """Returns the events that withdraw a text of this run after its end."""
+    return [text_start(message_id), {"type": "TEXT_MESSAGE_END", "messageId": message_id, "metadata": WITHDRAWN}]

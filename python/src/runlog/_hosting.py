@@ -227,6 +227,8 @@ class Hosting:
         return self._ending
 
     async def _fail(self, failure: Exception) -> None:
+        if self._execution:
+            self._execution.provisional.withdraw()
         if self._journal:  # then all nodes hide step records from readers
             try:
                 record = step_record(failure_of(failure, self._hold.run_id))
@@ -243,6 +245,9 @@ class Hosting:
     async def _leave(self, work: asyncio.Task[Outcome]) -> Outcome:
         """Cancels the agent, and tells the cluster what it needs to know after the hold has stopped."""
         self._hold.release()
+        run_id, reason = self._hold.run_id, self._hold.stopped.result()
+        if reason.code == "cancelled" and self._execution:  # the cluster may not wait for the agent's cleanup
+            self._execution.provisional.withdraw()
         tasks = {work, *(self._execution.progress.tasks if self._execution else ())}
         for task in tasks:
             task.cancel()
@@ -250,7 +255,6 @@ class Hosting:
         while tasks and (left := began + self._hold.cleanup_time - time.monotonic()) > 0:
             _, tasks = await asyncio.wait(tasks, timeout=min(left, _LOOK_TIME))  # the end of a drain shortens the time
 
-        run_id, reason = self._hold.run_id, self._hold.stopped.result()
         if reason.code in ("fenced", "producer_fenced"):
             return Outcome(run_id, "fenced", error=reason)
         # After too_large, a proxy rejects live events or a call. Another host would only repeat their step.
@@ -262,6 +266,7 @@ class Hosting:
                 await self._leases.last_requests.send(self._fail(reason))
             return Outcome(run_id, "failed", error=reason)
         if reason.code == "cancelled" and self._execution:
+            self._execution.provisional.withdraw()
             self._answer_calls(self._execution)
             await self._await_functions(self._execution, work)
         ended = reason.code in ("run_ended", "run_deleted")

@@ -186,16 +186,21 @@ async def alone(case: Case) -> Seen:
     return _seen(case, since, results, [*map(visible, shown.values())], tokens)
 
 
-async def with_runlog(stage: Stage, case: Case, deaths: "Deaths | None" = None) -> Seen:
-    graph = case.build()
+async def with_runlog(stage: Stage, case: Case, deaths: "Deaths | None" = None, *, moves: bool = False) -> Seen:
+    """With `moves`, the first turn uses LangGraph alone."""
+    graph = case.build().copy({"checkpointer": InMemorySaver(serde=_Serializer())}) if moves else case.build()
 
     async def agent(run: runlog.Run) -> Any:
         if deaths:
             deaths.run = run
-        return await invoke(run, graph, {"messages": run.messages} if case.passes_messages else None, **case.options)
+        input = {"messages": run.messages} if case.passes_messages else None
+        return await invoke(run, graph, input, from_checkpointer=moves, **case.options)
 
     stage.thread_id, since, results = f"test:{uuid.uuid4()}", len(ledger.entries()), []
-    for turn in case.turns:
+    if moves:
+        config = {"configurable": {"thread_id": stage.thread_id}}
+        await graph.ainvoke({"messages": [HumanMessage(case.turns[0])]}, config, context=case.options.get("context"))
+    for turn in case.turns[1:] if moves else case.turns:
         asked = [] if isinstance(turn, str) else await stage.interrupts()
         resume = [{"interruptId": one["id"], "status": "resolved", "payload": turn} for one in asked]
         outcome = await to_end(stage, agent, await stage.ask({"resume": resume} if resume else turn))
@@ -206,7 +211,7 @@ async def with_runlog(stage: Stage, case: Case, deaths: "Deaths | None" = None) 
         else:
             results.append(type(outcome.error).__name__ if outcome.error else _result(outcome.result))
     shown = await transcript(stage)
-    if outcome.status == "completed":  # readers have the very answers that the graph has
+    if outcome.status == "completed" and not moves:  # readers have the very answers that the graph has
         assert [one for one in outcome.result["messages"] if one.type == "ai" and visible(one) not in shown] == []
     usage = stage.cluster.get("/v1/stats", threadId=stage.thread_id)["usage"]
     return _seen(case, since, results, shown, sum(one["inputTokens"] for one in usage))
@@ -262,3 +267,10 @@ async def compare(stage: Stage, case: Case, monkeypatch: pytest.MonkeyPatch) -> 
         assert work.keys() == once.keys()
         assert case.is_parallel or work <= once + once  # only what was cut off runs again
     assert case.is_parallel or killed.input_tokens == expected.input_tokens
+
+
+async def compare_move(stage: Stage, case: Case, deaths: Deaths | None = None) -> None:
+    expected, moved = await alone(case), await with_runlog(stage, case, deaths, moves=True)
+    assert moved.results == expected.results[1:]
+    for work, once in ((moved.prompts, expected.prompts), (moved.calls, expected.calls)):
+        assert work.keys() == once.keys() if deaths else work == once

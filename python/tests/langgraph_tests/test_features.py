@@ -1,9 +1,10 @@
 """An agent behaves the same with and without runlog, also if its host is killed at each point."""
 
+from dataclasses import replace
 from typing import Annotated, Any, TypedDict
 
 import pytest
-from comparison import Case, Script, compare
+from comparison import Case, Deaths, Script, compare, compare_move
 from features import CASES, chain, says
 from langchain_core.messages import AIMessage, RemoveMessage
 from langgraph import channels
@@ -22,6 +23,21 @@ only_1_2 = pytest.mark.skipif(not hasattr(channels, "DeltaChannel"), reason="nee
 @pytest.mark.parametrize("name", CASES)
 async def test_feature(stage: Stage, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     await compare(stage, CASES[name][1], monkeypatch)
+
+
+def only_chats(case: Case) -> bool:
+    return all(isinstance(turn, str) for turn in case.turns) and not (case.raises or case.passes_messages)
+
+
+@pytest.mark.parametrize("name", [name for name, (_, case) in CASES.items() if only_chats(case)])
+async def test_a_move_to_runlog_after_the_first_turn(stage: Stage, name: str) -> None:
+    case = CASES[name][1]
+    await compare_move(stage, case if len(case.turns) > 1 else replace(case, turns=[*case.turns, "Again"]))
+
+
+async def test_a_move_whose_hosts_die(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    case = Case(chain(says("Done"), says("More")).compile, ["One", "Two"])
+    await compare_move(stage, case, Deaths(monkeypatch))
 
 
 @pytest.mark.parametrize("option", ["interrupt_before", "interrupt_after"])
@@ -47,6 +63,7 @@ async def test_delta_channel(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> N
         return {"messages": [RemoveMessage(state["messages"][-1].id)]}
 
     case = Case(lambda: chain(answer, check, state=State).compile(), ["One", "Two", "Three"], keeps_removed=False)
+    await compare_move(stage, case)
     await compare(stage, case, monkeypatch)
 
 

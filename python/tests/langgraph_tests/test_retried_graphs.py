@@ -110,7 +110,12 @@ async def test_steps_in_a_node_and_two_graphs(stage: Stage) -> None:
     assert (len(set(ledger.entries("key of pay"))), await stage.roles()) == (1, CONVERSATION)
 
 
-async def test_the_answer_of_a_retry_replaces_what_a_router_has_said(stage: Stage) -> None:
+async def test_the_answer_of_a_retry_replaces_what_a_router_has_said(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A host that has died, or has an older package, leaves that text in its run."""
+    monkeypatch.setattr("runlog._holding._provisional.ProvisionalTexts.withdraw", lambda _: None)
+
     async def route(state: MessagesState) -> Any:
         await graphs.Model(label="router").ainvoke(state["messages"])
         return {"messages": []}

@@ -6,6 +6,8 @@ from .._call_ids import as_sent
 from .._events import Json
 from ._nodes import Nodes, run_path, thread_path
 
+_RUNS_PER_THREAD = 1 << 32  # the higher bits of a cursor's ordinal count other things, such as restores
+
 
 async def read_history(nodes: Nodes, thread_id: str, turns: int | None, before: str | None) -> Json:
     """Returns the branch of the newest run that has had its turn."""
@@ -34,6 +36,18 @@ async def read_questions_before(nodes: Nodes, thread_id: str, run_id: str, patie
     branch = await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch", messages=0, patience=patience)
     thread = await nodes.read(thread_path(thread_id), messages="false", limit=1, patience=patience)
     return _asked_by(branch["runIds"][:-1], thread)
+
+
+async def has_deleted_runs(nodes: Nodes, thread_id: str, patience: float) -> bool:
+    """Reports whether a run before the open runs of a thread was deleted or purged. Such a run keeps its ordinal."""
+    path = thread_path(thread_id)
+    cursor = (await nodes.read(path, messages="false", limit=1, patience=patience))["cursor"]
+    created = int(cursor.removeprefix("c").partition(".")[0]) % _RUNS_PER_THREAD
+    kept, before = 0, created or None
+    while before:
+        page = await nodes.read(path, messages="false", limit=1000, before=before, patience=patience)
+        kept, before = kept + len(page["runs"]), page.get("nextCursor")
+    return kept < created
 
 
 def _on_page(questions: list[Json], messages: list[Json], *, is_newest: bool) -> list[Json]:

@@ -15,6 +15,7 @@ from .._errors import RunlogError
 from .._events import Json, result_event, step_record
 from .._holding._gate import Gate
 from .._holding._leases import Hold
+from .._holding._provisional import ProvisionalTexts
 from .._holding._writer import FirstEvents, Writer
 from .._records._earlier import EarlierStep
 from .._records._failures import failed_result, timeout_error, timeout_members
@@ -62,6 +63,7 @@ class Execution:
         self.scopes = Scopes(writer, journal, self.verdict)
         self.scopes.agent.on_replayed = self._check_replay
         self.progress = Progress(hold)
+        self.provisional = ProvisionalTexts(writer)
         self.gate = Gate(hold)
         self.requests = WaitRequests(nodes, levels, hold)
         self.waits = Waits(self.requests, hold, self.gate, replayed_steps=len(journal.begun))
@@ -184,6 +186,7 @@ class Execution:
                 self.journal.note_events(events)
             raise
         self.journal.note_events(events)
+        self.provisional.note_stored(events)
 
     async def store_failure(self, events: list[Json], record: Json, call_id: str | None) -> None:
         """Stores the record of a failed or interrupted step. A tool call gets a result, unless it has one."""

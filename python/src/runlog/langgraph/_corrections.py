@@ -7,7 +7,7 @@ calls that start again can change only the newest things. Every other change nee
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from .._events import WITHDRAWN, Json, call_events, to_bytes
+from .._events import WITHDRAWN, Json, call_events, text_start, to_bytes, withdrawal_events
 from ._input import is_call, parts_of
 from ._shown import Call, Shown
 
@@ -134,18 +134,9 @@ class _Edit:
         self._events += withdrawal_events(message["id"]) if had_text else []
         if text:
             content = {"type": "TEXT_MESSAGE_CONTENT", **id, "delta": text}
-            self._events += [_start(message["id"]), content, {"type": "TEXT_MESSAGE_END", **id}]
+            self._events += [text_start(message["id"]), content, {"type": "TEXT_MESSAGE_END", **id}]
 
     def _remove(self, message: Json) -> bool:
         count = len(self._transcript)
         self._transcript = [one for one in self._transcript if one is not message]
         return len(self._transcript) < count
-
-
-def withdrawal_events(message_id: str) -> list[Json]:
-    """Returns the events that withdraw a text of this run after its end."""
-    return [_start(message_id), {"type": "TEXT_MESSAGE_END", "messageId": message_id, "metadata": WITHDRAWN}]
-
-
-def _start(message_id: str) -> Json:
-    return {"type": "TEXT_MESSAGE_START", "messageId": message_id, "role": "assistant"}

@@ -2,7 +2,7 @@
 
 import threading
 import uuid
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -13,18 +13,15 @@ from langgraph.constants import START, TAG_NOSTREAM
 from langgraph.errors import ParentCommand
 
 from .._call_ids import logged_id
-from .._cluster._nodes import run_path
-from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, WITHDRAWN, Json, result_event
+from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, result_event
 from .._holding._live_message import LiveMessage
 from .._steps._execution import Execution
-from ._corrections import Correction, withdrawal_events
-from ._input import is_call, writer_of
+from ._asides import Asides
+from ._corrections import Correction
+from ._input import is_call
 from ._known import Changes, Known, Lists
 from ._private import ERROR, INTERRUPT
 from ._shown import Shown, name_calls, shown_of, text_of
-
-ASIDE = "langgraph.aside"
-"""The mark of a model's text that its node has not put into the state. It stays only in a run without an answer."""
 
 _MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_agent")
 
@@ -56,18 +53,18 @@ class Display(BaseCallbackHandler):
 
     run_inline = True
 
-    def __init__(self, execution: Execution, *, is_chat: bool) -> None:
+    def __init__(self, execution: Execution, asides: Asides, *, is_chat: bool) -> None:
         """`is_chat` says whether the graph has `messages`. Otherwise any text can be its answer."""
         self.hidden: set[str | None] = set()
         """The ids of results that readers have from an earlier run."""
-        self._execution, self._is_chat = execution, is_chat
+        self._execution, self._asides, self._is_chat = execution, asides, is_chat
         self._lock = threading.RLock()
         self._answers: dict[uuid.UUID, _Answer] = {}
         self._nodes: dict[uuid.UUID, str] = {}
         self._known = Known()
         self._read: dict[str, Lists] = {}  # the input of each node, by the id of its task
         self._lent: dict[str, list[tuple[BaseMessage, Shown]]] = {}  # the messages that a hook of middleware has got
-        self._has_answer = self._has_asides = False
+        self._has_answer = False
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         metadata = details.get("metadata") or {}
@@ -75,6 +72,7 @@ class Display(BaseCallbackHandler):
         if TAG_NOSTREAM not in (details.get("tags") or ()) and not is_middleware:
             namespace = metadata.get("langgraph_checkpoint_ns", "")
             with self._lock:
+                self._keep_only_next_text(namespace)
                 self._answers[run_id] = _Answer(namespace, self._new_message())
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
@@ -181,29 +179,6 @@ class Display(BaseCallbackHandler):
         is_same = any((call.name, call.arguments) == (old["name"], old["arguments"]) for call in only_this.calls)
         return [] if is_same else [Correction("", only_this, 0, only_this)]
 
-    async def withdraw_asides(self, own_runs: Collection[str]) -> list[Correction]:
-        """Removes the texts that came before the run had an answer, also those of earlier hosts.
-
-        It returns the corrections that remove those of the failed runs before a retry.
-        """
-        execution, hold = self._execution, self._execution.hold
-        if not self._has_asides and not (self._is_chat and (hold.lease_number > 1 or hold.is_retry)):
-            return []
-        scope = "branch" if hold.is_retry else None
-        path = run_path(hold.run_id, "/transcript")
-        shown = (await execution.nodes.read(path, scope=scope, patience=hold.patience))["messages"]
-        texts = [one for one in shown if one["role"] == "assistant" and writer_of(one, own_runs)]
-        asides = [one for one in texts if ASIDE in (one.get("metadata") or {})]
-        corrections = []
-        for aside in asides if len(asides) < sum(bool(one.get("content")) for one in texts) else ():
-            if writer_of(aside, [hold.run_id]):
-                await execution.commit(withdrawal_events(aside["id"]))
-            else:
-                equal = [one for one in shown[shown.index(aside) + 1 :] if one.get("content") == aside["content"]]
-                later = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
-                corrections.append(Correction("", Shown("assistant", aside["content"]), later, None))
-        return corrections
-
     def result_events(self, message: ToolMessage, before: Sequence[Json] = ()) -> list[Json]:
         """Returns the event with a tool's result, unless the call has one. `before` are events of the same append."""
         call_id = logged_id(message.tool_call_id)
@@ -214,7 +189,13 @@ class Display(BaseCallbackHandler):
         mark = "interrupted" if content in (INTERRUPTED, CANCELLED, TIMED_OUT) else "failed"
         return [result_event(call_id, content, {mark: True} if message.status == "error" else None)]
 
+    def _keep_only_next_text(self, namespace: str) -> None:
+        """A node that is cancelled never says which of its texts are messages. Its earlier ones can be private."""
+        ended = (answer for answer in self._answers.values() if answer.namespace == namespace and answer.graph_id)
+        self._execution.provisional.ids |= {answer.message.id for answer in ended if answer.message.started}
+
     def _output(self, namespace: str, changes: Changes, answers: list[_Answer]) -> Output:
+        self._execution.provisional.ids -= {answer.message.id for answer in answers}
         events: list[Json] = []
         for message in changes.new:
             if isinstance(message, AIMessage):
@@ -227,11 +208,11 @@ class Display(BaseCallbackHandler):
         for answer in answers:
             if answer.is_output or not (has_message or self._is_chat):
                 events += answer.message.end()
-            elif has_message or self._has_answer:
-                events += answer.message.end(WITHDRAWN)
+                self._has_answer |= answer.message.started
             else:
-                events += answer.message.end({ASIDE: True})
-                self._has_asides |= answer.message.started
+                events += self._asides.end(answer.message, has_answer=has_message or self._has_answer)
+        if self._has_answer:
+            events += self._asides.withdrawals()
         return Output(events, changes.corrections)
 
     def _answer_events(self, message: AIMessage, answers: list[_Answer]) -> list[Json]:

@@ -13,7 +13,7 @@ from langgraph.channels import BinaryOperatorAggregate, LastValue
 from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.graph.message import add_messages
 from langgraph.pregel import Pregel
-from langgraph.types import Command, Interrupt
+from langgraph.types import Command, Interrupt, StreamMode
 from pydantic import BaseModel
 
 from .._attachments import read_rejected
@@ -27,18 +27,21 @@ from .._options import flag_of, with_checked_options
 from .._run import Run
 from .._runtime._calling import uninterrupted
 from .._times import timeout_of
+from .._warnings import warn_once
 from ._answers import Answers, consent_in, refusal_for
+from ._asides import Asides, is_aside
 from ._contexts import Contexts
-from ._display import ASIDE, Display
+from ._display import Display
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
-from ._input import from_conversation, is_answer, owed_results, unseen, without_known, writer_of
+from ._input import covered_by, from_conversation, is_answer, owed_results, unseen, without_known, writer_of
 from ._late import LateMessages
+from ._old_chat import OldChat
 from ._private import INTERRUPT, streaming_handler
 from ._rejected import Rejected
 from ._reopening import Reopening
 from ._saver import Saver
-from ._shown import question_text, result_for_caller
+from ._shown import progress_event, question_text, result_for_caller
 from ._store import Store
 from ._streams import Streams
 from ._tool_node import check_durable, check_names
@@ -71,6 +74,8 @@ async def invoke(
     approvals_need: Literal["write"] | None = None,
     tool_timeout: float | timedelta | None = None,
     store_instructions: bool = False,
+    from_checkpointer: bool | None = None,
+    stream_custom: bool = False,
 ) -> dict[str, Any]:
     """Runs a compiled graph, shows its messages to the readers of the run, and returns its final state.
 
@@ -86,6 +91,11 @@ async def invoke(
 
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
     settings of each model call. Equal ones are stored once in a run.
+
+    With `from_checkpointer`, a branch without a checkpoint begins with the state in the graph's own checkpointer,
+    unless a run of the thread was deleted or purged. It reads the `thread_id` of `config`, or else that of the run.
+
+    With `stream_custom`, each value for LangGraph's stream writer is stored as progress with the name `data-custom`.
     """
     if not isinstance(graph, Pregel):
         raise TypeError(f"invoke needs a compiled graph, not {type(graph).__name__}")
@@ -93,6 +103,8 @@ async def invoke(
         raise TypeError("a graph keeps its own messages, so summarize cannot shorten them. Use SummarizationMiddleware")
     needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
     stores = flag_of(store_instructions, "store_instructions")
+    streams_custom = flag_of(stream_custom, "stream_custom")
+    old_chat = _old_chat_of(run, graph, config, from_checkpointer)
     graphs = [graph, *(one for _, one in graph.get_subgraphs(recurse=True) if isinstance(one, Pregel))]
     for one in graphs:
         _check(one)
@@ -110,8 +122,8 @@ async def invoke(
     try:
         late, has_cache = LateMessages(store, steer=steer), any(one.cache is not None for one in graphs)
         usage = Usage(store, stores_instructions=stores)
-        invocation = _Invocation(run, graph, config, name, late, usage, has_cache, needs, timeout)
-        state = await invocation.run(input, _coerced(context, graph.context_schema), model)
+        invocation = _Invocation(run, graph, config, name, late, usage, has_cache, needs, timeout, streams_custom)
+        state = await invocation.run(input, _coerced(context, graph.context_schema), model, old_chat)
     finally:
         store.invoking = False
     run._execution.return_as(state, lambda: result_for_caller(state))
@@ -122,6 +134,17 @@ def _check(graph: Graph) -> None:
     if graph.interrupt_before_nodes or graph.interrupt_after_nodes:
         raise ValueError("a new host would pass interrupt_before and interrupt_after. Call interrupt() in the node")
     check_names(graph)
+
+
+def _old_chat_of(run: Run[Any], graph: Graph, config: RunnableConfig | None, option: bool | None) -> OldChat | None:
+    if option is not None:
+        return OldChat(graph, config, run.thread_id) if flag_of(option, "from_checkpointer") else None
+    if isinstance(graph.checkpointer, BaseCheckpointSaver):
+        warn_once(
+            "invoke replaces the graph's checkpointer, so the model does not get the chats that are stored there. "
+            "Pass from_checkpointer=True to continue them, or False to ignore them"
+        )
+    return None
 
 
 def _has_messages(input: Any) -> bool:
@@ -151,13 +174,15 @@ class _Invocation:
     _has_cache: bool
     _needs: Json
     _timeout: float | None
+    _streams_custom: bool
 
     def __post_init__(self) -> None:
         store = self._store = self._run._execution.shared(Store)
         graph, name = self._graph, self._name
         self._execution, hold = store.execution, store.execution.hold
         self._run_id, self._thread_id = hold.run_id, hold.thread_id
-        self._display = Display(store.execution, is_chat="messages" in graph.channels)
+        self._asides = Asides(store.execution, store.own_runs)
+        self._display = Display(store.execution, self._asides, is_chat="messages" in graph.channels)
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         self._saver = Saver(store, self._display, serde)
         self._contexts = self._saver.contexts = Contexts(self._saver, name)
@@ -167,7 +192,9 @@ class _Invocation:
         self._graph = graph.copy({"checkpointer": self._saver})
         self._config = merge_configs(self._config, {"configurable": {"thread_id": hold.thread_id}})
 
-    async def run(self, input: Any, context: Any, model: str | None) -> dict[str, Any]:
+    async def run(self, input: Any, context: Any, model: str | None, old_chat: OldChat | None) -> dict[str, Any]:
+        if old_chat:
+            await old_chat.copy_to(self._saver)
         self._saver.rejected = Rejected(await read_rejected(self._execution, self._conversation, model))
         try:
             return await self._run_graph(input, context)
@@ -190,6 +217,8 @@ class _Invocation:
             self._contexts.restore("", context)
             return await self._values(begun[names[names.index(name) + 1]])
 
+        if "messages" in self._graph.channels:
+            await self._asides.take_over()
         answers: Answers = {}
         input: Any = None
         given: list[str] = []
@@ -215,7 +244,7 @@ class _Invocation:
             self._store.with_next.append([*self._saver.invocation, given])
             await self._stream(input, calls, context)
         self._saver.limits = None  # the counters are not part of the state
-        if corrections := await self._display.withdraw_asides(self._store.own_runs):
+        if corrections := await self._asides.finish():
             await self._store.commit([], corrections=corrections)
         return await self._values(None)
 
@@ -271,9 +300,15 @@ class _Invocation:
         new, conversation = self._unseen(), self._run.messages
         if input is None or _has_messages(input):
             newest = self._newest()
-            old = (await self._values(newest)).get("messages", ()) if newest else ()
+            state = await self._values(newest) if newest else {}
+            old = state["messages"] if _has_messages(state) else []  # an entrypoint can have any result, or none yet
+            is_copied = not any(self._store.state.invocations.values())
             owed = owed_results(old, self._conversation)
             lacking = {message["id"] for message in (*new, *([] if owed else await self._stopped(old)))}
+            if is_copied:  # readers may not have the calls of the old chat, so they get no results
+                lacking -= covered_by(old, conversation)
+            else:
+                owed = await self._shown(owed)
             goes_by_ids = getattr(self._graph.channels.get("messages"), "operator", None) is add_messages
             if input is None:
                 untold = [one for one in conversation if one["id"] in lacking]
@@ -282,7 +317,7 @@ class _Invocation:
                 messages = without_known(input["messages"], conversation, old)
             else:
                 messages = input["messages"]
-            input = {**input, "messages": [*await self._shown(owed), *self._saver.rejected.without(messages)]}
+            input = {**input, "messages": [*owed, *self._saver.rejected.without(messages)]}
             await self._close_subgraphs({result.tool_call_id for result in owed})
         if self._store.state.effects:
             self._store.with_next.append(["effects", {}])
@@ -295,7 +330,7 @@ class _Invocation:
         for message in reversed(self._run.messages):
             if message["id"] in self._store.state.given_messages:
                 break
-            if message["role"] != "assistant" or ASIDE in (message.get("metadata") or {}):
+            if message["role"] != "assistant" or is_aside(message):
                 continue
             if answers and is_answer(message, answers[-1]):
                 break
@@ -349,15 +384,26 @@ class _Invocation:
         # A node that a drain holds back has not begun for the later handlers.
         handlers = [self._draining, self._display, calls, self._contexts, self._usage, self._limits]
         config = merge_configs(self._config, {"callbacks": [*handlers, Streams(self._display), streaming_handler()]})
-        # With `sync`, no node begins before its checkpoint is stored.
-        parts = self._graph.astream(input, config, context=context, stream_mode="updates", durability="sync")
+        modes: list[StreamMode] = ["updates", "custom"] if self._streams_custom else ["updates"]
+        parts = self._graph.astream(
+            input,
+            config,
+            context=context,
+            stream_mode=modes,
+            subgraphs=self._streams_custom,
+            durability="sync",  # no node begins before its checkpoint is stored
+            version="v2",
+        )
         is_paused = False
         try:
             with calls.as_current():
                 async for part in parts:
-                    for interrupt in part.get(INTERRUPT, ()) if isinstance(part, dict) else ():
-                        self._ask(interrupt, calls.asking.get(interrupt.id))
-                        is_paused = True
+                    if part["type"] == "custom":
+                        self._show_progress(part["data"])
+                    elif part["type"] == "updates" and not part["ns"]:
+                        for interrupt in part["data"].get(INTERRUPT, ()):
+                            self._ask(interrupt, calls.asking.get(interrupt.id))
+                            is_paused = True
         except asyncio.CancelledError:
             if not self._execution.progress.refusal(self._execution.scopes.attempt()):
                 await uninterrupted(calls.time_out())  # the agent has a timeout around `invoke`
@@ -371,6 +417,12 @@ class _Invocation:
         finally:
             self._draining.stored("")
             self._display.withdraw()
+
+    def _show_progress(self, value: Any) -> None:
+        try:
+            self._execution.writer.stream_or_drop(progress_event(value))
+        except (TypeError, ValueError, RecursionError) as error:
+            warn_once("stream_custom drops a value that has no JSON form: %s", type(error).__name__)
 
     def _ask(self, interrupt: Interrupt, call_id: str | None) -> None:
         asked = {"id": interrupt.id, "reason": "input_required", "message": question_text(interrupt.value)}

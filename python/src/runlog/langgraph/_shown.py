@@ -79,6 +79,11 @@ def result_for_caller(state: Any) -> Any:
     return _as_json(state)
 
 
+def progress_event(value: Any) -> Json:
+    """Returns the event for a value of the stream writer. The AI SDK reads only names that begin with `data-`."""
+    return {"type": "CUSTOM", "name": "data-custom", "value": _as_json(value)}
+
+
 def text_of(value: Any) -> str:
     """Returns a content or arguments as text."""
     try:

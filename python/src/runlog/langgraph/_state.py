@@ -30,6 +30,7 @@ class GraphState:
         """By thread, namespace and checkpoint, and then by task and index: the channel and the value."""
         self.invocations: defaultdict[str, dict[str, str | None]] = defaultdict(dict)
         """By run and name: the checkpoint that was the newest when the invocation began."""
+        self.deleted_threads: set[str] = set()
         self.given_messages: set[str] = set()
         """The ids of the user's messages that were part of an input."""
         self.asked_in: dict[str, str] = {}
@@ -84,6 +85,7 @@ class GraphState:
                     node = checkpoint_id, task_id
                     self.node_answers[node] = answers or self.node_answers.get(node)
             case ["delete_thread", thread]:
+                self.deleted_threads.add(thread)
                 for key in [key for key in self.checkpoints if key[0] == thread]:
                     del self.checkpoints[key]
                 for place in [place for place in self.writes if place[0] == thread]:

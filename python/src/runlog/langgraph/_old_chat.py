@@ -1,0 +1,123 @@
+"""Copies the state of a chat from the checkpointer that the app has used before runlog."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Any, TypeVar
+
+from langchain_core.runnables import RunnableConfig
+from langchain_core.runnables.config import merge_configs
+from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, CheckpointTuple
+from langgraph.pregel import Pregel
+
+from .._cluster._history import has_deleted_runs
+from .._errors import RunlogError
+from ._format import Operation
+from ._private import ERROR, INTERRUPT, RESUME
+from ._saver import Saver
+
+T = TypeVar("T")
+
+_FIRST_CHECKPOINTS = {"step": -1}  # each namespace has one
+
+
+class OldChat:
+    """A thread in the graph's own checkpointer. Nothing here writes to that checkpointer."""
+
+    def __init__(self, graph: Pregel[Any, Any, Any, Any], config: RunnableConfig | None, thread_id: str) -> None:
+        """`thread_id` counts only if the config has none."""
+        if not isinstance(graph.checkpointer, BaseCheckpointSaver):
+            raise ValueError("from_checkpointer needs a graph that was compiled with its old checkpointer")
+        self._graph, self._checkpointer = graph, graph.checkpointer
+        settings = merge_configs(graph.config, config).get("configurable", {})
+        named = settings.get("thread_id")
+        self._settings = settings | {"thread_id": thread_id if named is None else str(named)}
+        subgraphs = graph.get_subgraphs(recurse=True)
+        self._declared = {"", *(name for name, one in subgraphs if getattr(one, "checkpointer", None) is True)}
+
+    async def copy_to(self, saver: Saver) -> None:
+        """Gives a branch without a checkpoint the chat's state, unless that could bring deleted content back.
+
+        The copy is one step record, so a new host has all of it or reads the chat again.
+        """
+        store, hold = saver.store, saver.store.execution.hold
+        if store.state.newest_checkpoint(hold.thread_id) or hold.thread_id in store.state.deleted_threads:
+            return
+        if await has_deleted_runs(store.execution.nodes, hold.thread_id, hold.patience):
+            return
+        if not (root := await self._newest("")):
+            return
+        if any(channel == INTERRUPT for _, channel, _ in root.pending_writes or ()):
+            raise RunlogError(
+                "interrupt_in_checkpointer",
+                "The chat has an open interrupt in the graph's own checkpointer. "
+                "Resume it without runlog, with graph.ainvoke(Command(resume=...), config). Then retry this run.",
+            )
+        operations = await self._operations(saver, "", root)
+        for namespace in await self._subgraphs():
+            if saved := await self._newest(namespace):
+                operations += await self._operations(saver, namespace, saved)
+        await store.commit(operations)
+
+    async def _newest(self, namespace: str) -> CheckpointTuple | None:
+        config: RunnableConfig = {"configurable": self._settings | {"checkpoint_ns": namespace}}
+        return await _read(self._checkpointer.aget_tuple, self._checkpointer.get_tuple, config)
+
+    async def _subgraphs(self) -> list[str]:
+        """Returns the namespaces of the subgraphs with `checkpointer=True`. The others have the id of a task.
+
+        The graph does not know a subgraph that a node chooses at run time, so this also asks the checkpointer.
+        """
+
+        async def awaiting(config: RunnableConfig) -> list[RunnableConfig]:
+            return [one.config async for one in self._checkpointer.alist(config, filter=_FIRST_CHECKPOINTS)]
+
+        def blocking(config: RunnableConfig) -> list[RunnableConfig]:
+            return [one.config for one in self._checkpointer.list(config, filter=_FIRST_CHECKPOINTS)]
+
+        namespaces = {*self._declared}
+        with suppress(NotImplementedError):  # a graph runs without these methods
+            listed = await _read(awaiting, blocking, {"configurable": self._settings})
+            namespaces.update(one["configurable"].get("checkpoint_ns", "") for one in listed)
+        return sorted(namespace for namespace in namespaces if namespace and ":" not in namespace)
+
+    async def _operations(self, saver: Saver, namespace: str, saved: CheckpointTuple) -> list[Operation]:
+        place = [saver.store.execution.hold.thread_id, namespace, saved.checkpoint["id"]]
+        body = saver.dump([{**saved.checkpoint, **_numbered(saved.checkpoint), "channel_values": {}}, saved.metadata])
+        values = {channel: saver.dump(value) for channel, value in (await self._values(namespace, saved)).items()}
+        writes = [
+            ["writes", *place, task_id, [[index, channel, saver.dump(value)]]]
+            for index, (task_id, channel, value) in enumerate(saved.pending_writes or ())
+            if channel not in (ERROR, INTERRUPT, RESUME)
+        ]
+        return [["checkpoint", *place, None, body, values], *writes]
+
+    async def _values(self, namespace: str, saved: CheckpointTuple) -> dict[str, Any]:
+        """A checkpoint lacks the value of a DeltaChannel. The graph computes it from the earlier checkpoints."""
+        values, written = saved.checkpoint["channel_values"], saved.checkpoint["channel_versions"]
+        if namespace not in self._declared:
+            return values
+        config: RunnableConfig = {"configurable": self._settings | saved.config["configurable"]}
+        state = (await _read(self._graph.aget_state, self._graph.get_state, config)).values
+        computed = {name: value for name, value in state.items() if name in written} if isinstance(state, dict) else {}
+        return computed | values
+
+
+async def _read(
+    awaiting: Callable[[RunnableConfig], Awaitable[T]], blocking: Callable[[RunnableConfig], T], config: RunnableConfig
+) -> T:
+    """Some checkpointers, such as SqliteSaver, have only synchronous methods."""
+    with suppress(NotImplementedError):
+        return await awaiting(config)
+    return await asyncio.to_thread(blocking, config)
+
+
+def _numbered(checkpoint: Checkpoint) -> dict[str, Any]:
+    """Returns the versions of a checkpoint as whole numbers with the same order. Most checkpointers use texts."""
+    current, seen = checkpoint["channel_versions"], checkpoint["versions_seen"]
+    versions = {version for some in (current, *seen.values()) for version in some.values()}
+    numbers = {version: number for number, version in enumerate(sorted(versions), 1)}
+    return {
+        "channel_versions": {channel: numbers[version] for channel, version in current.items()},
+        "versions_seen": {node: {name: numbers[one] for name, one in some.items()} for node, some in seen.items()},
+    }

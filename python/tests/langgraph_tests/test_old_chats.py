@@ -1,0 +1,179 @@
+"""A chat that has begun in the graph's own checkpointer goes on in runlog."""
+
+import asyncio
+import random
+import uuid
+from collections.abc import AsyncIterator
+from typing import Any
+
+import features
+import pytest
+from comparison import Script, plain
+from features import LIMA, chain, loop, says
+from langgraph.checkpoint.base import BaseCheckpointSaver
+from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.graph import MessagesState
+from langgraph.types import Command, interrupt
+
+import ledger
+import runlog
+from runlog.langgraph import checkpointer, invoke
+from stage import Stage, question, until
+
+CONTINUED = ["Old", "Done …", "New", "Done …"]
+
+
+class BlockingSaver(InMemorySaver):
+    aget_tuple, alist = BaseCheckpointSaver.aget_tuple, BaseCheckpointSaver.alist
+
+
+@pytest.fixture(params=["memory", "blocking memory", "SQLite", "blocking SQLite"])
+async def saver(request: pytest.FixtureRequest) -> AsyncIterator[Any]:
+    if request.param == "SQLite":
+        module = pytest.importorskip("langgraph.checkpoint.sqlite.aio")
+        async with module.AsyncSqliteSaver.from_conn_string(":memory:") as opened:
+            yield opened
+    elif request.param == "blocking SQLite":
+        with pytest.importorskip("langgraph.checkpoint.sqlite").SqliteSaver.from_conn_string(":memory:") as opened:
+            yield opened
+    else:
+        yield InMemorySaver() if request.param == "memory" else BlockingSaver()
+
+
+def config_of(thread_id: object) -> Any:
+    return {"configurable": {"thread_id": thread_id}}
+
+
+async def with_old_chat(thread_id: object, graph: Any = None, text: str = "Old") -> Any:
+    graph = (graph or chain(says("Done")).compile()).copy({"checkpointer": InMemorySaver()})
+    await graph.ainvoke({"messages": [text]}, config_of(thread_id))
+    return graph
+
+
+def moves(graph: Any, config: Any = None) -> Any:
+    return lambda run: invoke(run, graph, config=config, from_checkpointer=True)
+
+
+def texts(outcome: runlog.Outcome) -> list[str]:
+    return [plain(message.text) for message in outcome.result["messages"]]
+
+
+async def test_each_kind_of_checkpointer_is_only_read(stage: Stage, saver: Any) -> None:
+    expert = chain(lambda state: {"messages": [("ai", f"{len(state['messages'])} known")]}).compile(checkpointer=True)
+    graph = chain(lambda _: {"messages": expert.invoke({"messages": ["Help"]})["messages"][-1:]}).compile(saver)
+    await asyncio.to_thread(graph.invoke, {"messages": ["Old"]}, config_of(stage.thread_id))
+    before = await asyncio.to_thread(lambda: [*saver.list(None)])
+    await stage.turn(moves(graph), "New")
+    assert texts(await stage.turn(moves(graph), "More")) == ["Old", "1 known", "New", "3 known", "More", "5 known"]
+    assert await stage.contents() == ["New", "3 known", "More", "5 known"]
+    assert await asyncio.to_thread(lambda: [*saver.list(None)]) == before
+
+
+async def test_a_subgraph_that_the_graph_does_not_list_keeps_its_memory(stage: Stage) -> None:
+    experts = {"law": chain(says("Inner")).compile(checkpointer=True)}
+
+    async def consult(_: MessagesState) -> Any:
+        known = (await experts["law"].ainvoke({"messages": ["Help"]}))["messages"]
+        return {"messages": [("ai", f"{len(known)} known")]}
+
+    graph = await with_old_chat(stage.thread_id, chain(consult).compile())
+    assert [*graph.get_subgraphs()] == []
+    assert texts(await stage.turn(moves(graph)))[-1] == "4 known"
+
+
+async def test_the_config_names_the_old_thread(stage: Stage) -> None:
+    graph = await with_old_chat(old_id := uuid.uuid4())
+    assert texts(await stage.turn(moves(graph), "New")) == CONTINUED[2:]
+    for agent in (moves(graph, config_of(old_id)), moves(graph.with_config(config_of(old_id)))):
+        assert texts(await stage.take(agent, await stage.ask("New", new_branch=True))) == CONTINUED
+
+
+async def test_a_chat_that_is_larger_than_a_record(stage: Stage) -> None:
+    text = random.Random(1).randbytes(1 << 20).hex()
+    graph = await with_old_chat(stage.thread_id, chain(lambda _: None).compile(), text)
+    assert texts(await stage.turn(moves(graph), "New")) == [text, "New"]
+
+
+@pytest.mark.parametrize("first_host_copies", [True, False])
+async def test_a_new_host_keeps_the_state_of_the_first(stage: Stage, first_host_copies: bool) -> None:
+    async def pause(_: MessagesState) -> None:
+        await ledger.reach("pause")
+
+    graph = await with_old_chat(stage.thread_id, chain(pause, says("Done")).compile())
+    run_id = await stage.ask("New")
+    with ledger.holding(["pause"]):
+        await stage.release_at(lambda run: invoke(run, graph, from_checkpointer=first_host_copies), run_id, "pause")
+    await graph.ainvoke({"messages": ["Meanwhile"]}, config_of(stage.thread_id))
+    assert texts(await stage.take(moves(graph), run_id)) == (CONTINUED if first_host_copies else CONTINUED[2:])
+
+
+@pytest.mark.parametrize("removal", ["thread", "run", "purge", "erasure", "checkpoints"])
+async def test_a_removed_chat_does_not_come_back(stage: Stage, removal: str) -> None:
+    async def forget(run: runlog.Run) -> None:
+        await (await checkpointer(run)).adelete_thread(run.thread_id)
+
+    agent = moves(await with_old_chat(stage.thread_id))
+    run_id = await stage.ask("First")
+    assert "Old" in texts(await stage.take(agent, run_id))
+    if removal == "thread":
+        await stage.log.delete_thread(stage.thread_id)
+    elif removal == "run":
+        stage.cluster.http.delete(f"/v1/runs/{run_id}").raise_for_status()
+    elif removal == "purge":
+        await stage.log.patch_run(run_id, retain=0.001)
+        await until(lambda: stage.cluster.http.get(f"/v1/runs/{run_id}").status_code == 410)
+    elif removal == "erasure":
+        stage.cluster.command("erase", "--prefix", stage.thread_id, "--server", stage.cluster.urls[0])
+    else:
+        await stage.turn(forget, {})
+    run_id = await stage.ask("New")
+    await stage.ask("Queued", on_busy="enqueue")
+    assert texts(await stage.take(agent, run_id)) == CONTINUED[2:]
+
+
+async def test_an_open_interrupt_and_the_way_out(stage: Stage) -> None:
+    def confirm(state: MessagesState) -> None:
+        if len(state["messages"]) == 1:
+            interrupt("Sure?")
+
+    graph = await with_old_chat(stage.thread_id, chain(chain(confirm).compile(), says("Done")).compile())
+    failed = await stage.turn(moves(graph), "New", "failed")
+    assert failed.error.code == "interrupt_in_checkpointer"
+    assert "Command(resume=" in str(failed.error)
+    await graph.ainvoke(Command(resume=True), config_of(stage.thread_id))
+    assert texts(await stage.take(moves(graph), await stage.log.retry(failed.run_id))) == CONTINUED
+
+
+async def test_only_the_model_gets_the_result_of_an_old_open_call(stage: Stage) -> None:
+    graph = loop(Script(rounds=[[LIMA]], rounds_once=True), features.weather).copy({"checkpointer": InMemorySaver()})
+    await graph.ainvoke({"messages": ["Old"]}, config_of(stage.thread_id), interrupt_before=["tools"])
+    outcome = await stage.turn(moves(graph), "New")
+    assert [message.type for message in outcome.result["messages"]] == ["human", "ai", "tool", "human", "ai"]
+    assert await stage.roles() == ["user", "assistant"]
+    assert ledger.entries("tool") == []
+
+
+@pytest.mark.parametrize("id_prefix", ["", "row-"])
+async def test_messages_that_the_app_imports_too_count_once(stage: Stage, id_prefix: str) -> None:
+    graph = await with_old_chat(stage.thread_id)
+    old = (await graph.aget_state(config_of(stage.thread_id))).values["messages"]
+    roles = {"human": "user", "ai": "assistant"}
+    imported = [{"id": id_prefix + one.id, "role": roles[one.type], "content": one.content} for one in old]
+    await stage.turn(moves(graph), {"messages": imported + question("Old")["messages"]})
+    outcome = await stage.turn(moves(graph), "New")
+    assert texts(outcome) == [*map(plain, await stage.contents())] == ["Old", "Done …", *CONTINUED]
+
+
+async def test_a_checkpointer_without_the_option_warns_once(stage: Stage, warned: pytest.LogCaptureFixture) -> None:
+    graph = await with_old_chat(stage.thread_id)
+    await stage.turn(lambda run: invoke(run, graph, from_checkpointer=False))
+    await stage.turn(lambda run: invoke(run, chain(says("Done")).compile()))
+    assert "from_checkpointer" not in warned.text
+    for _ in range(2):
+        await stage.turn(lambda run: invoke(run, graph))
+    assert warned.text.count("from_checkpointer") == 1
+
+
+async def test_the_option_needs_a_checkpointer(stage: Stage) -> None:
+    failed = await stage.turn(moves(chain(says("Done")).compile()), status="failed")
+    assert "compiled with its old checkpointer" in str(failed.error)
