@@ -43,6 +43,7 @@ const (
 	// A question can expect an approval. A run can exceed the concurrency of its agent to free its limit.
 	LevelLifetimes Level = 13
 	// LevelConversations adds the [Review] of answers. From this level on, an open run cannot replace a call that is approved.
+	// The prompts and summaries of runs that begin at this level weigh files and reasoning.
 	LevelConversations Level = 14
 	// LevelCurrent is the highest level that this build can apply.
 	LevelCurrent = LevelConversations
@@ -70,10 +71,17 @@ type Roster struct {
 	Refounded bool
 	// UpgradedAt is when the cluster has reached LevelLifetimes. It is zero if the cluster has never had step records before.
 	UpgradedAt Time
+	// ConversationsAt is the same for LevelConversations.
+	ConversationsAt Time
 }
 
 // HadLifetimes reports whether the cluster had [LevelLifetimes] at a time of its log.
 func (r *Roster) HadLifetimes(at Time) bool { return r.Level >= LevelLifetimes && at > r.UpgradedAt }
+
+// HadConversations reports whether the cluster had [LevelConversations] at a time of its log.
+func (r *Roster) HadConversations(at Time) bool {
+	return r.Level >= LevelConversations && at > r.ConversationsAt
+}
 
 // Member returns the member of that id.
 func (r *Roster) Member(id string) (ClusterMember, bool) {

@@ -315,14 +315,19 @@ func TestRareSituations(t *testing.T) {
 // Only a cluster that may have step records with the old prompts notes the time of its upgrade, and only once.
 func TestTimeOfTheUpgrade(t *testing.T) {
 	t.Parallel()
-	for from, want := range map[event.Level]event.Time{event.LevelSteps - 1: 0, event.LevelSteps: 1002, event.LevelLifetimes - 1: 1002} {
-		m := open(t, "")
-		for _, level := range []event.Level{from, event.LevelLifetimes, event.LevelLifetimes} {
-			m.do(t, event.RaiseLevel{Level: level})
+	for to, timeOf := range map[event.Level]func(*event.Roster) event.Time{
+		event.LevelLifetimes:     func(r *event.Roster) event.Time { return r.UpgradedAt },
+		event.LevelConversations: func(r *event.Roster) event.Time { return r.ConversationsAt },
+	} {
+		for from, want := range map[event.Level]event.Time{event.LevelSteps - 1: 0, event.LevelSteps: 1002, to - 1: 1002} {
+			m := open(t, "")
+			for _, level := range []event.Level{from, to, to} {
+				m.do(t, event.RaiseLevel{Level: level})
+			}
+			if got := timeOf(m.Roster()); got != want {
+				t.Errorf("from level %d to %d: the time is %d, want %d", from, to, got, want)
+			}
+			m.close(t)
 		}
-		if got := m.Roster().UpgradedAt; got != want {
-			t.Errorf("from level %d: the time is %d, want %d", from, got, want)
-		}
-		m.close(t)
 	}
 }

@@ -12,10 +12,11 @@ func (o *Overlay) SetRoster(r *event.Roster, size int) {
 }
 
 const (
-	rosterVersion         = 1
-	rosterVersionEras     = 2 // written after a restore: only clusters of event.LevelChanges have it
-	rosterVersionTimes    = 3 // the eras have times: only clusters of event.LevelLifetimes have it
-	rosterVersionUpgraded = 4 // written after an upgrade to event.LevelLifetimes
+	rosterVersion              = 1
+	rosterVersionEras          = 2 // written after a restore: only clusters of event.LevelChanges have it
+	rosterVersionTimes         = 3 // the eras have times: only clusters of event.LevelLifetimes have it
+	rosterVersionUpgraded      = 4 // written after an upgrade to event.LevelLifetimes
+	rosterVersionConversations = 5 // written after an upgrade to event.LevelConversations
 )
 
 var rosterKey = []byte{keyRoster}
@@ -39,6 +40,9 @@ func EncodeRoster(r *event.Roster) []byte {
 	if version >= rosterVersionUpgraded {
 		e.Varint(int64(r.UpgradedAt))
 	}
+	if version >= rosterVersionConversations {
+		e.Varint(int64(r.ConversationsAt))
+	}
 	e.Uvarint(uint64(r.Level))
 	e.Uvarint(uint64(len(r.Members)))
 	for _, m := range r.Members {
@@ -53,6 +57,8 @@ func EncodeRoster(r *event.Roster) []byte {
 // versionOfRoster returns the oldest version that can hold a roster.
 func versionOfRoster(r *event.Roster) byte {
 	switch {
+	case r.ConversationsAt != 0:
+		return rosterVersionConversations
 	case r.UpgradedAt != 0:
 		return rosterVersionUpgraded
 	case r.Era().Began != 0:
@@ -68,7 +74,7 @@ func decodeRoster(b []byte) (*event.Roster, error) {
 	r := new(event.Roster)
 	switch v := d.Byte(); v {
 	case rosterVersion:
-	case rosterVersionEras, rosterVersionTimes, rosterVersionUpgraded:
+	case rosterVersionEras, rosterVersionTimes, rosterVersionUpgraded, rosterVersionConversations:
 		r.Refounded = d.Flag()
 		for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {
 			era := event.Era{Number: d.Uvarint(), Index: d.Uvarint()}
@@ -80,8 +86,11 @@ func decodeRoster(b []byte) (*event.Roster, error) {
 		if v >= rosterVersionUpgraded {
 			r.UpgradedAt = event.Time(d.Varint())
 		}
+		if v >= rosterVersionConversations {
+			r.ConversationsAt = event.Time(d.Varint())
+		}
 	default:
-		return nil, unknownVersion("the roster", v, rosterVersionUpgraded)
+		return nil, unknownVersion("the roster", v, rosterVersionConversations)
 	}
 	r.Level = event.Level(d.Uvarint())
 	for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {
