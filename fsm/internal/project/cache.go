@@ -1,6 +1,8 @@
 package project
 
 import (
+	"math"
+	"runtime/debug"
 	"sync"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
@@ -15,14 +17,34 @@ type Cache struct{ transcripts *threadTranscripts }
 
 // Reset empties the cache. It must be called for each new store, also the first, with the state's lock held exclusively.
 // Reads that have begun keep the old transcripts, so they cannot add to the new ones.
-func (c *Cache) Reset() { c.transcripts = newThreadTranscripts() }
+func (c *Cache) Reset() { c.transcripts = newThreadTranscripts(roomForLarge()) }
 
 // threadTranscripts keeps the transcripts of the threads that were read last. Chat pages read the same thread again and
 // again, and between two reads only its newest run changes. So a read processes only the events since the last one.
 type threadTranscripts struct {
-	mu    sync.Mutex
-	byID  *simplelru.LRU[transcriptKey, *threadTranscript]
-	bytes int // of all transcripts, as [projection.MemoryOf] estimates them
+	mu   sync.Mutex
+	byID *simplelru.LRU[transcriptKey, *threadTranscript]
+	// Transcripts with many files have their own room, so that they do not displace all others.
+	usual, large room
+}
+
+// room limits the bytes of some transcripts, as [projection.MemoryOf] estimates them.
+type room struct{ used, limit int }
+
+// roomFor returns the room in which a transcript of this size counts.
+func (c *threadTranscripts) roomFor(size int) *room {
+	if size > largeTranscriptBytes && size <= c.large.limit {
+		return &c.large
+	}
+	return &c.usual
+}
+
+// roomForLarge returns the limit of all large transcripts.
+func roomForLarge() int {
+	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
+		return int(min(limit/largeShare, math.MaxInt))
+	}
+	return defaultLargeBytes
 }
 
 // entry returns a thread's transcript, which can be empty.
@@ -45,7 +67,7 @@ func (c *threadTranscripts) take(id transcriptKey) *threadTranscript {
 	return nil
 }
 
-// giveBack unlocks a transcript. If all transcripts together are too large, it removes those that were not read for the
+// giveBack unlocks a transcript. If its room is full, it removes the transcripts there that were not read for the
 // longest time.
 func (c *threadTranscripts) giveBack(id transcriptKey, t *threadTranscript) {
 	size := 0
@@ -58,12 +80,22 @@ func (c *threadTranscripts) giveBack(id transcriptKey, t *threadTranscript) {
 	if now, ok := c.byID.Peek(id); !ok || now != t {
 		return // it was removed meanwhile
 	}
-	c.bytes += size - t.size
-	if t.size = size; size > cachedTranscriptBytes {
+	c.roomFor(t.size).used -= t.size
+	r := c.roomFor(size)
+	r.used += size
+	if t.size = size; size > r.limit {
 		c.byID.Remove(id) // it would displace all others, and then itself
 	}
-	for c.bytes > cachedTranscriptBytes && c.byID.Len() > 0 {
-		c.byID.RemoveOldest()
+	if r.used <= r.limit {
+		return
+	}
+	for _, key := range c.byID.Keys() { // the oldest first
+		if old, _ := c.byID.Peek(key); c.roomFor(old.size) == r {
+			c.byID.Remove(key)
+		}
+		if r.used <= r.limit {
+			return
+		}
 	}
 }
 
@@ -71,11 +103,18 @@ func (c *threadTranscripts) giveBack(id transcriptKey, t *threadTranscript) {
 type transcriptKey struct {
 	thread event.ThreadID
 	branch bool
+	// behind names a second copy of a large branch. A fold cannot go back, and hosts read up to the user's message while browsers
+	// read to the end.
+	behind bool
 }
 
 const (
 	cachedTranscripts     = 1 << 10
 	cachedTranscriptBytes = 64 << 20
+	largeTranscriptBytes  = cachedTranscriptBytes / 4
+	// Large transcripts get this part of the runtime's memory limit, or the default if it has none.
+	largeShare        = 4
+	defaultLargeBytes = 512 << 20
 )
 
 // threadTranscript is the transcript of a thread up to a position.
@@ -87,7 +126,7 @@ type threadTranscript struct {
 	deleted uint64             // see deletedRuns
 	branch  keptBranch         // only for the transcript of a branch
 
-	size int // in threadTranscripts.bytes; protected by its mu
+	size int // in its room; protected by threadTranscripts.mu
 }
 
 // keptBranch describes the runs in the transcript of a thread's newest branch. The last of them is its head.
@@ -97,9 +136,9 @@ type keptBranch struct {
 	missing event.RunID
 }
 
-func newThreadTranscripts() *threadTranscripts {
-	c := new(threadTranscripts)
+func newThreadTranscripts(largeBytes int) *threadTranscripts {
+	c := &threadTranscripts{usual: room{limit: cachedTranscriptBytes}, large: room{limit: largeBytes}}
 	// NewLRU fails only if the size is not positive.
-	c.byID, _ = simplelru.NewLRU(cachedTranscripts, func(_ transcriptKey, t *threadTranscript) { c.bytes -= t.size })
+	c.byID, _ = simplelru.NewLRU(cachedTranscripts, func(_ transcriptKey, t *threadTranscript) { c.roomFor(t.size).used -= t.size })
 	return c
 }

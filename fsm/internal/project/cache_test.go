@@ -8,11 +8,11 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-func TestATranscriptAboveTheLimitDisplacesNoOther(t *testing.T) {
+func TestLargeTranscriptsDisplaceOnlyEachOther(t *testing.T) {
 	t.Parallel()
-	kept := newThreadTranscripts()
+	kept := newThreadTranscripts(70 << 20)
 	chunk := event.Record{Raw: []byte(`{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"` + strings.Repeat("x", 1<<20) + `"}`)}
-	keep := func(thread event.ThreadID, chunks int) {
+	keep := func(thread event.ThreadID, chunks int, want string) {
 		key := transcriptKey{thread: thread}
 		transcript := kept.take(key)
 		transcript.fold = projection.New(projection.KindTranscript)
@@ -20,11 +20,19 @@ func TestATranscriptAboveTheLimitDisplacesNoOther(t *testing.T) {
 			transcript.fold.Apply(chunk)
 		}
 		kept.giveBack(key, transcript)
+		var threads []string
+		bytes := 0
+		for _, key := range kept.byID.Keys() {
+			one, _ := kept.byID.Peek(key)
+			threads, bytes = append(threads, string(key.thread)), bytes+one.size
+		}
+		if strings.Join(threads, " ") != want || kept.usual.used+kept.large.used != bytes {
+			t.Errorf("after %s, %v are kept with %d bytes, in %v and %v", thread, threads, bytes, kept.usual, kept.large)
+		}
 	}
-	keep("small", 1)
-	bytes := kept.bytes
-	keep("large", cachedTranscriptBytes>>20)
-	if keys := kept.byID.Keys(); len(keys) != 1 || keys[0].thread != "small" || kept.bytes != bytes {
-		t.Errorf("%v are kept, with %d bytes", keys, kept.bytes)
-	}
+	keep("small", 1, "small")
+	keep("growing", 1, "small growing")
+	keep("growing", cachedTranscriptBytes>>20, "small growing")
+	keep("huge", 70, "small growing")
+	keep("large", 17, "small large")
 }

@@ -40,6 +40,11 @@ func (rd *ProjectionReader) BranchTranscript(ctx context.Context, id event.RunID
 	}
 	key, end := transcriptKey{thread: run.Thread, branch: true}, event.ThreadCursor{Ordinal: run.Ordinal, Offset: at}
 	t := kept.take(key)
+	if t != nil && t.fold != nil && t.fold.Size() > largeTranscriptBytes && read.CompareCursors(t.at, end) > 0 {
+		kept.giveBack(key, t)
+		key.behind = true
+		t = kept.take(key)
+	}
 	if t == nil {
 		branch, err = rd.FoldBranch(ctx, id, projection.KindTranscript, &at)
 		return branch, func() {}, err
