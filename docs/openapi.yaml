@@ -156,7 +156,7 @@ paths:
         - $ref: "#/components/parameters/Known"
         - $ref: "#/components/parameters/AttachmentMark"
         - $ref: "#/components/parameters/Summarized"
-        - {name: aboveChars, in: query, description: "With summarized: if the short conversation has more characters and an older turn, the answer has nextSummary, and messages is empty.", schema: {type: integer, format: int64, minimum: 1}}
+        - {name: aboveChars, in: query, description: "With summarized: if the short conversation has more characters or more than 20 MB of files, and an older turn that no open run can change, the answer has nextSummary, and messages is empty.", schema: {type: integer, format: int64, minimum: 1}}
         - {name: keepChars, in: query, description: "The room for the newest turns, which nextSummary does not cover. It must be below aboveChars. The default is a quarter of that.", schema: {type: integer, format: int64, minimum: 0}}
         - {name: atSummary, in: query, description: "With summarized, in place of at: the messageId of a summary of this run. The transcript ends directly after that event.", schema: {type: string}}
       responses:
@@ -2437,7 +2437,7 @@ paths:
         - {name: head, in: query, required: true, description: "The run. For a retry, give its firstRunId.", schema: {$ref: "#/components/schemas/Id"}}
         - {name: format, in: query, schema: {type: string, enum: [openai, responses, anthropic, gemini], default: openai}}
         - {name: model, in: query, description: "This model gets its own answers from the step records. It needs write on the thread, or on head and the runs that have answered.", schema: {type: string}}
-        - {name: maxChars, in: query, description: "It does not count what model and resultsAt add.", schema: {type: integer, minimum: 1000, maximum: 10000000, default: 10000000}}
+        - {name: maxChars, in: query, description: "A binary file counts as an estimate. The files of the newest user message are sent even above it. Of what model and resultsAt add, it counts only the reasoning that the transcript shows.", schema: {type: integer, minimum: 1000, maximum: 10000000, default: 10000000}}
         - $ref: "#/components/parameters/Summarized"
         - {name: at, in: query, description: "The number of events of head that the prompt includes. After a summary in that run, give the offset of its transcript.", schema: {type: integer, format: int64, minimum: 1, default: 1}}
         - {name: resultsAt, in: query, description: "The calls get the results that resultsHead has before this offset.", schema: {$ref: "#/components/schemas/Number"}}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/attachment"
+	"github.com/runlog/runlog/projection"
 )
 
 // questionIn begins a run of the thread acme:t.
@@ -158,6 +159,53 @@ func TestAttachmentsOfAPrompt(t *testing.T) {
 			if got := string(h.must(200, "GET", path+query, "").body); !strings.Contains(got, mark+attachment.Digest([]byte(photo))) || !strings.Contains(got, second) {
 				t.Errorf("%s%s: %.500s", format, query, got)
 			}
+		}
+	}
+}
+
+func TestPromptCountsTheReasoningThatItSends(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	long := strings.Repeat("hm ", 1000)
+	for _, run := range []string{"a", "b", "c"} {
+		thought := fmt.Sprintf(`{"type":"REASONING_MESSAGE_CHUNK","messageId":"%s-1-1-0","delta":%q}`, run, long)
+		h.append(run, questionIn(run, `"Q"`), thought, ownAnswer(run+"-1-1", long), finished())
+	}
+	h.append("resumed", `{"type":"RUN_STARTED","threadId":"acme:t"}`, finished())
+	h.append("d", questionIn("d", `"Q"`))
+	for query, want := range map[string][2]int{ // answers, and those with reasoning
+		"d&maxChars=5000":               {3, 0},
+		"d&maxChars=5000&model=other":   {3, 0},
+		"d&maxChars=5000&model=m":       {1, 1},
+		"d&maxChars=20000&model=m":      {3, 3},
+		"resumed&maxChars=1000&model=m": {1, 1},
+	} {
+		body := string(h.get(promptPath + query).body)
+		if got := [2]int{strings.Count(body, `"Hi"`), strings.Count(body, long)}; got != want {
+			t.Errorf("%s: got %v, want %v", query, got, want)
+		}
+	}
+}
+
+// foldCounter counts the projections that bypass the kept transcripts.
+type foldCounter struct {
+	Reader
+	folds atomic.Int32
+}
+
+func (c *foldCounter) Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (projection.Fold, event.Offset, error) {
+	c.folds.Add(1)
+	return c.Reader.Fold(ctx, id, kind, at, scope)
+}
+
+func TestPromptReadsTheBranchAgainOnlyForLaterEvents(t *testing.T) {
+	t.Parallel()
+	var reader foldCounter
+	h := start(t, func(c *Config) { reader.Reader, c.Reader = c.Reader, &reader })
+	h.append("r", questionIn("u", `"Q"`), `{"type":"STEP_STARTED","stepName":"s"}`, stepRecord("s#1", "1"), said("a", "Hi"))
+	for at, want := range map[string]int32{"1": 0, "3": 0, "4": 1} {
+		if h.get(promptPath + "r&resultsAt=" + at); reader.folds.Swap(0) != want {
+			t.Errorf("at %s: want %d folds", at, want)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestShortConversationOnAllRoutes(t *testing.T) {
 		"/v1/runs/d" + shortPath + "&aboveChars=9":    "nextSummary GIST Q2",
 		"/v1/runs/c" + shortPath + "&at=1":            "Q1 Q2 Q3",
 		promptPath + "d&model=m":                      "Q1 OWN1 Q2 OWN2 Q3 OWN3 Q4",
-		promptPath + "d&model=m&summarized=true":      "GIST Q2 Q3 OWN3 Q4",
+		promptPath + "d&model=m&summarized=true":      "GIST Q2 OWN2 Q3 OWN3 Q4",
 		promptPath + "c&summarized=true":              "Q1 Q2 Q3",
 		promptPath + "c&summarized=true&at=2":         "GIST Q2 Q3",
 	} {
@@ -64,4 +64,40 @@ func TestShortConversationNeedsItsLevel(t *testing.T) {
 	h.problem(503, "upgrade_pending", "GET", "/v1/runs/r"+shortPath, "")
 	h.problem(503, "upgrade_pending", "GET", promptPath+"r&summarized=true", "")
 	h.problem(503, "upgrade_pending", "POST", "/v1/claims?summarized=true", `{"holder":"h"}`)
+}
+
+// Each route must give an open run the same after the upgrade.
+func TestOnlyRunsFromLevel14AreWeighed(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, event.LevelLifetimes)
+	h := serve(t, n)
+	pdf := `[{"type":"document","source":{"type":"data","mimeType":"application/pdf","value":"BILL` + strings.Repeat("A", 40_000) + `"}}]`
+	h.append("a", questionIn("u1", `"Q"`), finished())
+	h.append("b", questionIn("u2", pdf), ownAnswer("b-1-1", "OWN"), summaryBefore("u2"), finished())
+	create := func(run string) {
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":"acme:t","takeoverMs":60000,"input":{"messages":[{"id":%[1]q,"role":"user","content":"Q"}]}}`, run))
+	}
+	check := func(run string, weighed bool) {
+		t.Helper()
+		has := func(r reply, word string) bool { return strings.Contains(string(r.body), word) }
+		for route, got := range map[string]bool{
+			"transcript": has(h.get("/v1/runs/"+run+shortPath+"&aboveChars=20000"), "BILL"),
+			"claim":      has(h.must(200, "POST", "/v1/claims?summarized=true&aboveChars=20000", `{"holder":"h"}`, "Idempotency-Key", run), "BILL"),
+			"limit":      has(h.get(promptPath+run+"&maxChars=20000"), "BILL"),
+			"reasoning":  has(h.get(promptPath+run+"&summarized=true&model=m"), "OWN"),
+		} {
+			if got != weighed {
+				t.Errorf("%s of the %s run: want the new rules: %t", route, run, weighed)
+			}
+		}
+		if has(h.get("/v1/threads/acme:t/envelope?format=openai&at=1&maxChars=20000&head="+run), "BILL") {
+			t.Errorf("the envelope of the %s run has the file", run)
+		}
+	}
+	create("older")
+	check("older", false)
+	n.commit(event.RaiseLevel{Level: event.LevelConversations})
+	check("older", false)
+	create("newer")
+	check("newer", true)
 }

@@ -81,6 +81,9 @@ type Packing struct {
 	// ForHost is set if a host sends the result to a provider as it is. If the newest turn has no room, nothing is kept, because a
 	// model would repeat a call that it does not see. The packages report a result with only a system note as an error.
 	ForHost bool
+	// Weighed is set for the prompt of a run from [event.LevelConversations] on. A binary file then counts as an estimate, files
+	// have a budget of bytes, and the newest message of the user keeps its files. Envelopes ignore it.
+	Weighed bool
 }
 
 // Envelope does the work of the function [Envelope].
@@ -101,21 +104,20 @@ func (p Packing) Envelope(transcript Fold) (Rehydration, error) {
 	}
 	msgs := transcript.(*transcriptFold).history()
 	turns := turnsOf(msgs)
-	kept, r := p.pack(w, msgs, turns)
+	kept, r := p.pack(msgs, turns, p.fit(w, turns))
 	w.write(&r, kept, len(kept) < len(turns), export.Options{ChatFilesOnly: p.OlderRun})
 	return r, nil
 }
 
-// pack returns the turns that fit, and a result that has only the counts.
-func (p Packing) pack(w envelopeWriter, msgs []*message, turns []turn) ([]turn, Rehydration) {
-	kept := p.fit(w, turns)
+// pack takes the turns that fit. It returns what a provider accepts of them, and a result that has only the counts.
+func (p Packing) pack(msgs []*message, turns, kept []turn) ([]turn, Rehydration) {
 	r := Rehydration{Omitted: spoken(msgs)}
 	for _, t := range kept {
 		r.Kept += t.spoken
 	}
 	r.Omitted -= r.Kept
 	whole := slices.EqualFunc(kept, turns, func(a, b turn) bool { return slices.Equal(a.messages, b.messages) })
-	if w == providerWriter(EnvelopeAnthropic) && !whole {
+	if p.Format == EnvelopeAnthropic && !whole {
 		kept = withoutReasoning(kept)
 	}
 	return kept, r

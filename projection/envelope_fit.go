@@ -7,7 +7,7 @@ const noteRoom = 600
 
 // fit returns the turns to keep.
 func (p Packing) fit(w envelopeWriter, turns []turn) []turn {
-	_, isProvider := w.(providerWriter)
+	_, isProvider := w.(providerMeasure)
 	needsNewest := isProvider && p.ForHost && !p.OlderRun
 	for _, reserved := range []int{explanationChars, noteRoom} {
 		if kept := p.fitInto(w, turns, p.MaxChars-reserved); !needsNewest || newestID(kept) == newestID(turns) {
@@ -29,16 +29,20 @@ func newestID(turns []turn) string {
 
 func (p Packing) fitInto(w envelopeWriter, turns []turn, room int) []turn {
 	n := 0
-	if provider, isProvider := w.(providerWriter); isProvider {
-		if provider.surelyFit(turns, room) {
+	if provider, isProvider := w.(providerMeasure); isProvider {
+		if surelyFit(provider, turns, room) {
 			return slices.Clone(turns)
 		}
 		n, room = instructions(w, turns, room)
 	}
 	rest := turns[n:]
+	work := sinceRequest(rest)
+	if pinned := total(work, func(t turn) int { return t.pinnedChars }); pinned > 0 { // they take only the room of older turns
+		room = min(room, max(room-pinned, total(work, w.chars)))
+	}
 	kept := newest(w, rest, room)
 	// The oldest of the kept turns may be cut.
-	if work := sinceRequest(rest); len(work) > 1 && len(kept) <= len(work) && !p.OlderRun {
+	if len(work) > 1 && len(kept) <= len(work) && !p.OlderRun {
 		kept = withRequest(w, work, room)
 	}
 	return slices.Concat(turns[:n], kept)

@@ -18,6 +18,19 @@ type turn struct {
 	messages  []*message
 	spoken    int // how many of the transcript's messages it represents
 	noteChars int // the room for the notes that a prompt adds after it
+
+	// Only a [scale] uses the following.
+	thoughts    []*message // the transcript's reasoning that belongs to the turn, also if it has no signature
+	pinnedChars int        // of what is sent even above the limit
+	request     *message   // the whole message, after [scale.pinFiles]
+}
+
+// total adds up the sizes of turns.
+func total(turns []turn, size func(turn) int) (n int) {
+	for _, t := range turns {
+		n += size(t)
+	}
+	return n
 }
 
 func (t turn) isSummary() bool { return t.messages[0].isSummary }
@@ -55,8 +68,17 @@ func turnsWith(msgs []*message, ofActivity func(*message) []turn) (turns []turn)
 	}
 	seen := make(map[string]bool)
 	var signed []*message // reasoning that providers need back, before the message that follows it
+	var thoughts []*message
+	endThoughts := func() {
+		if last := len(turns) - 1; last >= 0 {
+			turns[last].thoughts, thoughts = append(turns[last].thoughts, thoughts...), nil
+		}
+	}
 	for _, m := range msgs {
-		if m.role == roleReasoning && (m.encrypted != "" || m.meta.set) { // the AI SDK has signatures in the metadata
+		if m.role == roleReasoning {
+			thoughts = append(thoughts, m)
+		}
+		if m.role == roleReasoning && m.hasProviderData() {
 			signed = append(signed, &message{id: m.id, role: m.role, kind: m.kind, text: m.text, encrypted: m.encrypted, meta: m.meta})
 		}
 		if m.role == roleActivity {
@@ -72,13 +94,19 @@ func turnsWith(msgs []*message, ofActivity func(*message) []turn) (turns []turn)
 		if len(one.messages) > 0 {
 			if m.role == roleAssistant {
 				one.messages = append(signed, one.messages...)
+				one.thoughts, thoughts = thoughts, nil
 			}
+			endThoughts()
 			turns = append(turns, one)
 		}
 		signed = nil
 	}
+	endThoughts()
 	return turns
 }
+
+// hasProviderData reports whether reasoning can have a signature. The AI SDK has that in the metadata.
+func (m *message) hasProviderData() bool { return m.encrypted != "" || m.meta.set }
 
 // newTurn copies m, with one result for each call that no earlier message has made.
 func newTurn(m *message, results map[string][]*message, seen map[string]bool) turn {
@@ -185,7 +213,8 @@ func (m *message) plain() string {
 // cut returns the turn with each text cut to about limit characters. If a signed text is cut, the provider's signature
 // is removed.
 func (t turn) cut(limit int) turn {
-	out := turn{spoken: t.spoken, noteChars: t.noteChars}
+	out := t
+	out.messages = nil
 	for _, m := range t.messages {
 		short := *m
 		if m.role == roleReasoning && m.encrypted == "" && m.meta.size() > limit {

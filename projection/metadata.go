@@ -77,6 +77,14 @@ func (m *metadata) find(key []byte) int {
 	return -1
 }
 
+// get returns the value of a member, or nil.
+func (m *metadata) get(key string) []byte {
+	if i := m.find([]byte(key)); i >= 0 {
+		return []byte(m.members[i].value)
+	}
+	return nil
+}
+
 // isTrue reports whether a member has the value true.
 func (m *metadata) isTrue(key string) bool {
 	i := m.find([]byte(key))

@@ -1,8 +1,11 @@
 package projection
 
 import (
+	"encoding/json"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/export"
 )
 
 // Content parts (images, documents …) as a transcript shows them. The results of tools are converted to parts,
@@ -115,3 +118,27 @@ func cleanMembers(dst, raw []byte, allowed map[string]byte) ([]byte, verdict) {
 		}
 	}
 }
+
+// contentParts returns the parts in a new list. A plain text has none.
+func (m *message) contentParts() (parts []json.RawMessage) {
+	if m.kind != contentJSON {
+		return nil
+	}
+	it := scan.Elements(m.text)
+	for v, ok := it.Next(); ok; v, ok = it.Next() {
+		parts = append(parts, v)
+	}
+	return parts
+}
+
+// withParts returns a copy with another content.
+func (m *message) withParts(parts []json.RawMessage) *message {
+	own := *m
+	own.kind, own.text, own.hash = contentJSON, export.AppendArray(nil, parts), 0
+	return &own
+}
+
+// textPart takes a JSON string.
+func textPart(text string) json.RawMessage { return []byte(`{"type":"text","text":` + text + `}`) }
+
+func isAttachment(part json.RawMessage) bool { return scan.Member(part, "source") != nil }

@@ -20,6 +20,12 @@ func ForPrompt(transcript, later Fold, maxChars int, format EnvelopeFormat) Rehy
 
 // ForPrompt does the work of the function [ForPrompt].
 func (p Packing) ForPrompt(transcript, later Fold) Rehydration {
+	return p.ForPromptWith(transcript, later, nil)
+}
+
+// ForPromptWith is ForPrompt for a prompt with [export.Options.Answers]. With [Packing.Weighed], the reasoning that the transcript
+// shows of these answers counts for the limit.
+func (p Packing) ForPromptWith(transcript, later Fold, answers []export.Answer) Rehydration {
 	msgs := transcript.(*transcriptFold).history()
 	turns := turnsWith(msgs, activityTurn)
 	noteOmission := afterOmission
@@ -28,7 +34,7 @@ func (p Packing) ForPrompt(transcript, later Fold) Rehydration {
 		noteGaps(turns)
 	}
 	p.ForHost = true
-	kept, r := p.pack(providerWriter(p.Format), msgs, turns)
+	kept, r := p.pack(msgs, turns, p.fitPrompt(turns, answers))
 	if len(kept) < len(turns) && r.Omitted > 0 {
 		kept = noteOmission(kept, r.Omitted)
 	}

@@ -31,7 +31,7 @@ var requestRules = map[EnvelopeFormat]struct {
 		return requestMessage{stringsAt(m, "content.#.id"), stringsAt(m, "content.#.tool_use_id"), stringsAt(m, "[content.#.text,content.#.source].@flatten")}
 	}},
 	EnvelopeGemini: {regexp.MustCompile(`^U(CR|AU)*$`), func(m gjson.Result) requestMessage {
-		return requestMessage{stringsAt(m, "parts.#.functionCall.name"), stringsAt(m, "parts.#.functionResponse.name"), stringsAt(m, "[parts.#.text,parts.#.fileData].@flatten")}
+		return requestMessage{stringsAt(m, "parts.#.functionCall.name"), stringsAt(m, "parts.#.functionResponse.name"), stringsAt(m, "[parts.#.text,parts.#.fileData,parts.#.inlineData].@flatten")}
 	}},
 }
 

@@ -42,11 +42,16 @@ var happenings = map[string][]string{
 	"file of a tool": {drawnCall, strings.Replace(drawnResult, `"TEXT"`, "["+drawnFile+"]", 1)},
 	"picture":        {`{"type":"ACTIVITY_SNAPSHOT","messageId":"p#","activityType":"file","content":{"url":"data:image/png;base64,Zm94"}}`},
 	"summary":        {drawnQuestion, `{"type":"ACTIVITY_SNAPSHOT","messageId":"s#","activityType":"runlog.summary","content":{"text":"So far","before":"u#"}}`},
+	"PDF":            {strings.Replace(drawnQuestion, `"TEXT"`, "["+filePart("document", "application/pdf", "BILL", 8000)+"]", 1)},
+	"voice":          {strings.Replace(drawnQuestion, `"TEXT"`, "["+filePart("audio", "audio/wav", "TALK", 8000)+"]", 1)},
+	"screenshot":     {drawnCall, strings.Replace(drawnResult, `"TEXT"`, "["+filePart("image", "image/png", "SHOT", 8000)+"]", 1)},
+	"plain thought":  {`{"type":"REASONING_MESSAGE_CHUNK","messageId":"t#","delta":"TEXT"}`},
+	"built-in tool":  {strings.Replace(drawnCall, `"delta"`, `"metadata":{"providerTool":true},"delta"`, 1), drawnResult},
 	"edit":           nil,
 }
 
 // drawChat returns the short conversation of a chat whose newest question is "And now?".
-func drawChat(t *rapid.T) Fold {
+func drawChat(t *rapid.T, weighed bool) Fold {
 	fold, number := New(KindTranscript), 0
 	apply := func(text string, events ...string) {
 		number++
@@ -72,6 +77,9 @@ func drawChat(t *rapid.T) Fold {
 	if rapid.Bool().Draw(t, "ends with an approval") {
 		apply("paid", happenings["approval"]...)
 	}
+	if weighed {
+		return SummarizedBranch(ThreadFold{Folds: []Fold{fold}}).Transcript
+	}
 	return Summarized(fold).Transcript
 }
 
@@ -84,13 +92,14 @@ func promptOf(fold Fold, p Packing) (system, messages string, omitted int) {
 func TestEveryPromptIsValid(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		fold := drawChat(t)
+		weighed := rapid.Bool().Draw(t, "weighed")
+		fold := drawChat(t, weighed)
 		whole := string(fold.AppendJSON(nil))
 		for _, format := range slices.Sorted(maps.Keys(requestRules)) {
 			for _, room := range []int{rapid.IntRange(0, 1000).Draw(t, "little"), 500 + rapid.IntRange(0, 10_000).Draw(t, "more"), 1_000_000} {
 				chars := MinEnvelopeChars + room
-				system, messages, omitted := promptOf(fold, Packing{MaxChars: chars, Format: format})
-				all := system + messages
+				system, messages, omitted := promptOf(fold, Packing{MaxChars: chars, Format: format, Weighed: weighed})
+				all := system + strings.ReplaceAll(messages, "AAAA", "") // without the data of files
 				if room < 500 && omitted == spoken(fold.(*transcriptFold).history()) && strings.Contains(whole, "paid") {
 					continue // the call has no room, which the packages report
 				}

@@ -3,6 +3,9 @@ package projection
 import (
 	"slices"
 	"strings"
+
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/projection/export"
 )
 
 // ShortConversation is a conversation in which the newest summary replaces the messages that it covers. It is valid until its
@@ -11,17 +14,33 @@ type ShortConversation struct {
 	// Transcript can only be read. It has, in this order: the older instructions, the summary, the older calls whose outcome the
 	// summary cannot know, and the messages from the cut on.
 	Transcript Fold
-	// Older has the ids of the messages that were written before the summary. Their reasoning is left out, because its signature
-	// covers messages that the model no longer gets.
+	// Older has the ids of the messages that were written before the summary. Their signed thinking is left out, because its
+	// signature covers messages that the model no longer gets.
 	Older map[string]bool
 
-	whole *transcriptFold
+	whole   *transcriptFold
+	weighed bool        // see [SummarizedBranch]
+	runs    []ThreadRun // only with weighed
 }
 
 // Summarized returns the short conversation of a transcript. Without a summary, it has all messages.
+//
+// It has the rules for a run from before [event.LevelConversations], whose steps depend on them. All older reasoning is left out,
+// and characters count as for [EnvelopeOpenAI].
 func Summarized(transcript Fold) ShortConversation {
-	t := transcript.(*transcriptFold)
-	short := ShortConversation{Transcript: t, whole: t}
+	return withSummary(ShortConversation{Transcript: transcript})
+}
+
+// SummarizedBranch is [Summarized] for a run from [event.LevelConversations] on. The first fold must be the transcript. Older
+// reasoning stays unless Anthropic can have signed it, and characters count as for [Packing.Weighed].
+func SummarizedBranch(branch ThreadFold) ShortConversation {
+	return withSummary(ShortConversation{Transcript: branch.Folds[0], weighed: true, runs: branch.Runs})
+}
+
+// withSummary takes a conversation that still has all messages.
+func withSummary(short ShortConversation) ShortConversation {
+	t := short.Transcript.(*transcriptFold)
+	short.whole = t
 	written := t.conv.byID[keyOf(t.summary.id)]
 	if t.summary.id == "" || written == nil || !written.msg.showsSummary() { // a snapshot can remove it
 		return short
@@ -33,17 +52,34 @@ func Summarized(transcript Fold) ShortConversation {
 		cut++
 	}
 	instructions, rest := t.summary.survivors(all[:cut], t.summary.abandoned(all[:at]))
-	rest = slices.DeleteFunc(append(rest, all[cut:at]...), func(m *message) bool { return m.role == roleReasoning || m.showsSummary() })
+	if short.weighed {
+		rest = wholeAnswers(all[:cut], rest)
+	}
+	rest = slices.DeleteFunc(append(rest, all[cut:at]...), short.leavesOut)
 	for _, m := range rest {
 		put(&short.Older, decoded(m.id), true)
 	}
 	rest = append(rest, all[at+1:]...)
-	view := newTranscript()
-	for _, m := range slices.Concat(instructions, t.summary.messagesBefore(rest), rest) {
+	view, summary := newTranscript(), t.summary.messagesBefore(rest)
+	if short.weighed {
+		summary[0].meta.merge([]byte(`{"` + keepsReasoningMark + `":true}`))
+	}
+	for _, m := range slices.Concat(instructions, summary, rest) {
 		view.push(m)
 	}
 	short.Transcript = view
 	return short
+}
+
+// keepsReasoningMark in the metadata of the summary tells an adapter that the answers after it have lost only signed thinking.
+const keepsReasoningMark = "runlog.keepsReasoning"
+
+// leavesOut takes a message that precedes the summary's event, and that the summary does not cover.
+func (s ShortConversation) leavesOut(m *message) bool {
+	if m.role != roleReasoning {
+		return m.showsSummary()
+	}
+	return !s.weighed || m.hasProviderData() && export.IsSignedThinking(m.appendJSON(nil))
 }
 
 func (m *message) showsSummary() bool {
@@ -101,6 +137,44 @@ func (s *newestSummary) survivors(covered []*message, abandoned map[string]bool)
 		}
 	}
 	return instructions, calls
+}
+
+// wholeAnswers returns the survivors with the covered messages that providers require beside them: their reasoning, and the other
+// parts of their answers.
+func wholeAnswers(covered, survivors []*message) (kept []*message) {
+	if len(survivors) == 0 {
+		return nil
+	}
+	survives, steps := make(map[*message]bool), make(map[string]bool)
+	for _, m := range survivors {
+		survives[m], steps[m.modelStep()] = true, true
+	}
+	delete(steps, "")
+	var thoughts []*message
+	stays := false
+	for _, m := range covered {
+		if m.role != roleTool { // results follow the message with their call
+			stays = survives[m] || steps[m.modelStep()]
+		}
+		switch {
+		case stays:
+			kept, thoughts = append(append(kept, thoughts...), m), nil
+		case m.role == roleReasoning && m.modelStep() == "":
+			thoughts = append(thoughts, m)
+		case m.role != roleActivity:
+			thoughts = nil
+		}
+	}
+	return kept
+}
+
+// modelStep returns what the adapter of the AI SDK stores in all messages of one answer, or "".
+func (m *message) modelStep() string {
+	meta := &m.meta
+	if len(m.calls) > 0 {
+		meta = &m.calls[0].meta
+	}
+	return string(scan.Member(meta.get("ai-sdk"), "step"))
 }
 
 // messagesBefore returns the summary as a message of the user, so that no text of the conversation becomes an instruction. If the

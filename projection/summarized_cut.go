@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// SummaryLimits says when a conversation needs a summary. Characters count as for [EnvelopeOpenAI].
+// SummaryLimits says when a conversation needs a summary.
 type SummaryLimits struct {
 	// AboveChars is the most that a conversation may have without a further summary. 0 means no limit.
 	AboveChars int
@@ -23,28 +23,64 @@ func (s ShortConversation) NextSummary(limits SummaryLimits) []byte {
 	if len(parts) < 2 || endsWithResult(parts[len(parts)-1]) {
 		return nil
 	}
-	if fitting(slices.All(parts), limits.AboveChars, providerWriter.mostChars) == len(parts) {
-		return nil
+	cover := coverAsEnvelope
+	if s.weighed {
+		cover = s.cover
 	}
-	covered := fitting(slices.All(parts), limits.AboveChars, providerWriter.chars)
-	if covered == len(parts) {
+	covered, input := cover(parts, limits)
+	if covered == 0 {
 		return nil
-	}
-	kept := max(1, fitting(slices.Backward(parts), limits.KeepChars, providerWriter.chars))
-	covered = max(1, min(covered, len(parts)-kept))
-
-	var plain []*message
-	for _, m := range slices.Concat(parts[:covered]...) {
-		if m.isSpoken() {
-			plain = append(plain, m.onlyText())
-		}
 	}
 	next := appendMember([]byte{'{'}, "before", parts[covered][0].id)
-	return append(appendMessages(appendName(next, "messages"), plain), '}')
+	return append(appendMessages(appendName(next, "messages"), input), '}')
+}
+
+// keptFileBytes is the room for the files of the turns that a summary does not cover.
+const keptFileBytes = maxFileBytes / 2
+
+// cover returns how many parts the next summary covers, and their messages for the model that writes it.
+func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (covered int, input []*message) {
+	for _, part := range parts {
+		for i, m := range part {
+			part[i] = withResultParts(m)
+		}
+	}
+	w := scale{providerWriter: providerWriter(EnvelopeOpenAI), anyFormat: true}
+	fileBytes := func(part []*message) int {
+		if !slices.ContainsFunc(part, func(m *message) bool { return m.kind > contentText }) {
+			return 0
+		}
+		return ofTurns(w.fileBytes)(part)
+	}
+	covered = fittingChars(w, parts, limits.AboveChars)
+	if covered == len(parts) && fitting(slices.All(parts), maxFileBytes, fileBytes) == len(parts) {
+		return 0, nil
+	}
+	kept := min(fitting(slices.Backward(parts), limits.KeepChars, ofTurns(w.chars)), fitting(slices.Backward(parts), keptFileBytes, fileBytes))
+	covered = min(covered, len(parts)-max(1, kept))
+	covered = fitting(slices.All(parts[:covered]), limits.AboveChars, func(part []*message) int { return jsonChars(summaryInputOf(part).cut(noTextLimits)) })
+	covered = min(max(1, covered), s.settled(parts))
+	return covered, summaryInputOf(slices.Concat(parts[:covered]...)).within(limits.AboveChars)
+}
+
+// coverAsEnvelope is [ShortConversation.cover] with the rules of [Summarized].
+func coverAsEnvelope(parts [][]*message, limits SummaryLimits) (covered int, input []*message) {
+	w := providerWriter(EnvelopeOpenAI)
+	if covered = fittingChars(w, parts, limits.AboveChars); covered == len(parts) {
+		return 0, nil
+	}
+	kept := max(1, fitting(slices.Backward(parts), limits.KeepChars, ofTurns(w.chars)))
+	covered = max(1, min(covered, len(parts)-kept))
+	for _, m := range slices.Concat(parts[:covered]...) {
+		if m.isSpoken() {
+			input = append(input, m.onlyText())
+		}
+	}
+	return covered, input
 }
 
 // endsWithResult reports whether the model is in the middle of its turn, as after a tool of the page. It then needs the reasoning
-// of its calls back, which a summary would remove.
+// of its calls back, which a summary can remove.
 func endsWithResult(msgs []*message) bool {
 	for _, m := range slices.Backward(msgs) {
 		if m.isSpoken() {
@@ -77,16 +113,27 @@ func (s ShortConversation) betweenCuts() (parts [][]*message) {
 }
 
 // fitting counts the first parts that fit into room. It does not measure the others, which can be most of a long thread.
-func fitting(parts iter.Seq2[int, []*message], room int, chars func(providerWriter, turn) int) (n int) {
+func fitting(parts iter.Seq2[int, []*message], room int, size func(part []*message) int) (n int) {
 	for _, part := range parts {
-		for _, t := range turnsWith(part, activityTurn) {
-			if room -= chars(providerWriter(EnvelopeOpenAI), t); room < 0 {
-				return n
-			}
+		if room -= size(part); room < 0 {
+			break
 		}
 		n++
 	}
 	return n
+}
+
+// fittingChars is fitting for the characters of the oldest parts. It converts no text if all parts surely fit.
+func fittingChars(w providerMeasure, parts [][]*message, room int) int {
+	if fitting(slices.All(parts), room, ofTurns(w.mostChars)) == len(parts) {
+		return len(parts)
+	}
+	return fitting(slices.All(parts), room, ofTurns(w.chars))
+}
+
+// ofTurns returns a function that adds up the sizes of a part's turns.
+func ofTurns(size func(turn) int) func(part []*message) int {
+	return func(part []*message) int { return total(turnsWith(part, activityTurn), size) }
 }
 
 // onlyText returns a copy with notes in place of attachments. It lacks what the limits do not count: signatures, and all

@@ -20,6 +20,9 @@ var chatEvents = map[byte]string{
 	'i': `{"type":"TEXT_MESSAGE_CHUNK","messageId":"ID","role":"system","delta":"!"}`,
 	'a': `{"type":"TEXT_MESSAGE_CHUNK","messageId":"ID","delta":"` + strings.Repeat("é", 1000) + `"}`,
 	't': `{"type":"REASONING_MESSAGE_CHUNK","messageId":"ID","delta":"hm"}`,
+	'T': `{"type":"REASONING_ENCRYPTED_VALUE","subtype":"message","entityId":"tARG","encryptedValue":"EqQB` + strings.Repeat("A", 3000) + `"}`,
+	'x': `{"type":"REASONING_MESSAGE_CHUNK","messageId":"ID","delta":"hm","metadata":{"ai-sdk":{"step":"s"}}}`,
+	'X': `{"type":"TOOL_CALL_CHUNK","toolCallId":"cARG","toolCallName":"pay","delta":"{}","metadata":{"ai-sdk":{"step":"s"}}}`,
 	'c': `{"type":"TOOL_CALL_CHUNK","toolCallId":"ID","toolCallName":"pay","delta":"{}"}`,
 	'r': `{"type":"TOOL_CALL_RESULT","messageId":"ID","toolCallId":"cARG","content":"paid"}`,
 	'R': `{"type":"RUN_STARTED","input":{"messages":[{"id":"ID","role":"tool","toolCallId":"cARG","content":"shown"}]}}`,
@@ -32,13 +35,25 @@ var chatEvents = map[byte]string{
 		`{"id":"ARG","role":"activity","activityType":"runlog.summary","content":{"text":"x","before":"u1"}}]}`,
 }
 
-// chatOf returns the short conversation of a chat. Its transcript passes through a checkpoint after each event.
+// chatOf returns the short conversation of a chat, for a run from before level 14.
 func chatOf(t *testing.T, words string) ShortConversation {
-	fold := New(KindTranscript)
+	return Summarized(branchOf(t, words).Folds[0])
+}
+
+// branchOf passes the transcript through a checkpoint after each event. The word "..." leaves a run open.
+func branchOf(t *testing.T, words string) ThreadFold {
+	fold, runs := New(KindTranscript), []ThreadRun{}
 	for word := range strings.FieldsSeq(words) {
+		if word == "..." {
+			runs[len(runs)-1].Ended = false
+			continue
+		}
 		raw := strings.NewReplacer("ID", word, "ARG", word[1:]).Replace(chatEvents[word[0]])
 		if strings.Contains(raw, "RUN_STARTED") {
+			number := uint64(len(runs) + 2) // events can precede the first run
+			runs = append(runs, ThreadRun{Number: number, Ended: true})
 			BeginRun(fold, "r")
+			NumberRun(fold, number)
 		}
 		fold.Apply(event.Record{Raw: json.RawMessage(raw)})
 		checkpoint, _ := fold.MarshalBinary()
@@ -46,7 +61,7 @@ func chatOf(t *testing.T, words string) ShortConversation {
 			t.Fatal(err)
 		}
 	}
-	return Summarized(fold)
+	return ThreadFold{Folds: []Fold{fold}, Runs: runs}
 }
 
 func idsAt(raw []byte, path string) string {
@@ -103,12 +118,46 @@ func TestNextSummary(t *testing.T) {
 		"an image counts little":   {"p1 u2", 5000, 0, "", ""},
 		"but it counts":            {"p1 u2", 3000, 0, "p1", "u2"},
 	} {
-		next := chatOf(t, c.chat).NextSummary(SummaryLimits{c.above, c.keep})
-		if covered, before := idsAt(next, "messages.#.id"), idsAt(next, "before"); covered != c.covered || before != c.before {
-			t.Errorf("%s: it covers %q before %q", name, covered, before)
+		for _, short := range []ShortConversation{chatOf(t, c.chat), SummarizedBranch(branchOf(t, c.chat))} {
+			next := short.NextSummary(SummaryLimits{c.above, c.keep})
+			if covered, before := idsAt(next, "messages.#.id"), idsAt(next, "before"); covered != c.covered || before != c.before {
+				t.Errorf("%s: it covers %q before %q", name, covered, before)
+			}
 		}
 	}
 	if next := chatOf(t, "p1 u2").NextSummary(SummaryLimits{AboveChars: 1}); gjson.GetBytes(next, "messages.0.content").Str != "[image left out]" {
 		t.Errorf("no note in %.200s", next)
+	}
+}
+
+func TestKeptTurnsKeepTheirReasoning(t *testing.T) {
+	for name, c := range map[string]struct{ chat, want string }{
+		"without a signature":   {"u1 t1 a1 u2 t2 a2 u3 Su2", "Su2 Su2-noted u2 t2 a2 u3"},
+		"signed thinking goes":  {"u1 u2 t2 T2 a2 u3 Su2 t3 T3 a3", "Su2 Su2-noted u2 a2 u3 t3 a3"},
+		"before an open call":   {"u1 t1 c1 r1 t2 c2 u2 Su2", "Su2 t2 c2 u2"},
+		"with the whole answer": {"u1 t0 c0 r0 x1 X1 r1 x2 X2 u2 Su2", "Su2 x1 c1 r1 x2 c2 u2"},
+	} {
+		if got := idsAt(AppendHistory(nil, SummarizedBranch(branchOf(t, c.chat)).Transcript), "#.id"); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestWhereASummaryEnds(t *testing.T) {
+	for name, c := range map[string]struct{ chat, before string }{
+		"reasoning counts":                {"u1 t1 T1 a1 u2", "u2"},
+		"also without an answer":          {"u1 t1 T1 u2", "u2"},
+		"only its own run is open":        {"u1 a1 u2 a2 p3 ...", "p3"},
+		"before an open run":              {"u1 a1 u2 ... u3 p4", "u2"},
+		"the first run is open":           {"u1 a1 ... u2 p3", ""},
+		"an open run without messages":    {"u1 u2 a2 y ... u3 p4", "u2"},
+		"an old call is being approved":   {"u1 u2 c2 ?2 u3 y ... p4", "u2"},
+		"or approved again":               {"u1 u2 c2 ?2 y f2 u3 y ... p4", "u2"},
+		"after a summary of its own run":  {"u1 u2 u3 ... p4 Su2", "u3"},
+		"nothing more until the run ends": {"u1 u2 ... u3 p4 Su2", ""},
+	} {
+		if got := idsAt(SummarizedBranch(branchOf(t, c.chat)).NextSummary(SummaryLimits{AboveChars: 3000}), "before"); got != c.before {
+			t.Errorf("%s: it ends before %q, want %q", name, got, c.before)
+		}
 	}
 }

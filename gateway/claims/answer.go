@@ -120,6 +120,14 @@ func encodeAnswer(runs []claimedRun, rest any) (parts [][]byte, err error) {
 // the messages if those before the input have more than messageBytes, or if a summary is due.
 func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wanted *claiming) bool {
 	first := cmp.Or(r.FirstRunID, r.RunID) // a retry begins as its first run did
+	head, err := api.Runs.RunHead(ctx, r.RunID)
+	firstHead := head
+	if err == nil && first != r.RunID {
+		firstHead, err = api.Runs.RunHead(ctx, first)
+	}
+	if err != nil {
+		return false
+	}
 	var page event.Page
 	input, messages := []byte("{}"), []byte(nil)
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
@@ -134,7 +142,7 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 			return nil, err
 		}
 		defer release()
-		short := wanted.summary.Of(branch.Folds[0])
+		short := wanted.summary.Of(branch, api.State.Runs.Roster().HadConversations(firstHead.StartedAt))
 		if size := short.Transcript.Size(); size-len(input) <= wanted.messageBytes && short.NextSummary(wanted.summary.Limits) == nil {
 			messages = projection.AppendHistory(make([]byte, 0, size), short.Transcript)
 		}
@@ -144,8 +152,7 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 		return false
 	}
 	free()
-	head, err := api.Runs.RunHead(ctx, r.RunID)
-	if err != nil || len(input)+len(messages)+len(head.Metadata) > most {
+	if len(input)+len(messages)+len(head.Metadata) > most {
 		return false
 	}
 	if r.Input, r.Messages, r.Metadata = input, messages, head.Metadata; len(r.Metadata) == 0 {

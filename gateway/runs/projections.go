@@ -154,7 +154,7 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 				return nil, err
 			}
 			defer release()
-			short := part.summary.Of(branch.Folds[0])
+			short := part.summary.Of(branch, api.Reader.Roster().HadConversations(run.StartedAt))
 			fold, next := short.Transcript, short.NextSummary(part.summary.Limits)
 			if next != nil {
 				fold = projection.New(kind) // the host needs the messages only after its last summary

@@ -33,9 +33,17 @@ type answerSearch struct {
 
 // in returns the answers, the oldest first. The caller must be a writer of the head, and of all runs that are searched.
 func (s *answerSearch) in(ctx context.Context, read *promptRead) ([]export.Answer, error) {
-	ids := slices.DeleteFunc(export.AnswerIDs(read.Messages), func(ids []string) bool { return len(ids) > 0 && read.older[ids[0]] })
-	for _, id := range slices.Concat(ids...) {
-		s.wanted[id] = true
+	ids, older := export.AnswerIDs(read.Messages), make(map[string]bool)
+	isOlder := func(ofMessage []string) bool { return len(ofMessage) > 0 && read.older[ofMessage[0]] }
+	if !read.packing.Weighed {
+		ids = slices.DeleteFunc(ids, isOlder)
+	}
+	for _, ofMessage := range ids {
+		for _, id := range ofMessage {
+			if s.wanted[id] = true; isOlder(ofMessage) {
+				older[id] = true
+			}
+		}
 	}
 	runs := writersOf(ids, read.runs[:len(read.runs)-1])
 	if who := access.Of(ctx); who.Thread(event.MayWrite, s.query.thread) != nil {
@@ -46,7 +54,8 @@ func (s *answerSearch) in(ctx context.Context, read *promptRead) ([]export.Answe
 		}
 	}
 	s.bytes.Store(int64(read.bytes))
-	return s.inRuns(ctx, runs)
+	answers, err := s.inRuns(ctx, runs)
+	return slices.DeleteFunc(answers, func(a export.Answer) bool { return older[a.MessageID] && a.HasSignedThinking() }), err
 }
 
 // inRuns returns the answers of runs whose step records the caller may read.

@@ -12,12 +12,14 @@ import (
 	"strings"
 
 	"github.com/gin-gonic/gin"
+	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/internal/summary"
 	"github.com/runlog/runlog/gateway/known"
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/export"
 )
@@ -106,12 +108,18 @@ func (q *promptQuery) answer(ctx context.Context, runs Records, cache answerCach
 	if err != nil {
 		return nil, err
 	}
-	options := read.options
+	options := read.packing.PromptOptions()
+	options.AfterSummary = read.packing.Weighed && len(read.older) > 0
 	options.LeftOut = q.leftOut
 	options.ChatFilesOnly = options.ChatFilesOnly || !q.allFiles
 	if q.model != "" {
 		search := answerSearch{runs: runs, cache: cache, query: q, wanted: map[string]bool{}}
 		if options.Answers, err = search.in(ctx, read); err != nil {
+			return nil, err
+		}
+	}
+	if read.packing.Weighed && len(options.Answers) > 0 && q.maxChars < maxEnvelopeChars { // only now is it known whose reasoning is sent
+		if err := q.selectMessages(ctx, runs, read, options.Answers); err != nil {
 			return nil, err
 		}
 	}
@@ -139,7 +147,8 @@ type promptRead struct {
 	runs    []projection.ThreadRun // of the branch. The head is the last
 	bytes   int                    // of the transcript
 	older   map[string]bool        // see [projection.ShortConversation]
-	options export.Options
+	packing projection.Packing
+	later   projection.Fold // see [projection.ForPrompt]
 }
 
 func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, err error) {
@@ -157,20 +166,39 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, er
 			return nil, &event.OffsetOutOfRange{Offset: q.at, Tail: run.Tail}
 		case id == q.head:
 			packing.OlderRun = !q.roster().HadLifetimes(run.StartedAt)
+			packing.Weighed = q.roster().HadConversations(run.StartedAt)
 		}
 	}
-	var later projection.Fold
-	if q.resultsAt != nil {
-		if later, _, err = runs.Fold(ctx, resultsHead, projection.KindTranscript, q.resultsAt, event.ScopeBranch); err != nil {
+	read := &promptRead{packing: packing}
+	if q.resultsAt != nil && (resultsHead != q.head || !hasOnlySteps(ctx, runs, q.head, q.at, *q.resultsAt)) {
+		if read.later, _, err = runs.Fold(ctx, resultsHead, projection.KindTranscript, q.resultsAt, event.ScopeBranch); err != nil {
 			return nil, err
 		}
 	}
+	return read, q.selectMessages(ctx, runs, read, nil)
+}
+
+// selectMessages completes read. Other readers of the thread wait for it, so it does not search for the answers itself.
+func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *promptRead, answers []export.Answer) error {
 	branch, release, err := runs.BranchTranscript(ctx, q.head, q.at)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer release()
-	short := q.summary.Of(branch.Folds[0])
-	selected := packing.ForPrompt(short.Transcript, later)
-	return &promptRead{selected, slices.Clone(branch.Runs), short.Transcript.Size(), short.Older, packing.PromptOptions()}, nil
+	short := q.summary.Of(branch, read.packing.Weighed)
+	read.Rehydration = read.packing.ForPromptWith(short.Transcript, read.later, answers)
+	read.runs, read.bytes, read.older = slices.Clone(branch.Runs), short.Transcript.Size(), short.Older
+	return nil
+}
+
+// hasOnlySteps reports whether a run certainly has only the records and marks of steps between two offsets. It has given no result
+// then. The Go package asks for the results in each turn, and computing them reads the whole branch with all its files.
+func hasOnlySteps(ctx context.Context, runs Records, run event.RunID, from, to event.Offset) bool {
+	if to <= from || to-from > pageRecords {
+		return to == from
+	}
+	page, err := runs.Records(ctx, run, from, int(to-from), memory.SmallBytes)
+	return err == nil && len(page.Records) == int(to-from) && !slices.ContainsFunc(page.Records, func(r event.Record) bool {
+		return !event.IsStepRecord(r.Raw) && !strings.HasPrefix(gjson.GetBytes(r.Raw, "type").Str, "STEP_")
+	})
 }

@@ -160,11 +160,16 @@ func cutNumber(id string) (rest string, found bool) {
 	return id, false
 }
 
-// answerIDs returns the ids that the message's answer can have. In older records, the first message has no number.
+// answerIDs returns the ids that the message's answer can have.
 func (m *message) answerIDs() []string {
 	if m.role != "assistant" && m.role != "activity" {
 		return nil
 	}
-	rest, _ := cutNumber(m.id)
-	return []string{m.id, rest}
+	return AnswerIDsOf(m.id)
+}
+
+// AnswerIDsOf is [AnswerIDs] for the id of one message of the assistant. In older records, the first message has no number.
+func AnswerIDsOf(id string) []string {
+	rest, _ := cutNumber(id)
+	return []string{id, rest}
 }

@@ -97,7 +97,7 @@ func (d *dialogue) think(m *message) {
 	switch data := text(sdk, "redactedData"); {
 	case data != "":
 		d.thoughts = append(d.thoughts, block{Type: "redacted_thinking", Data: data})
-	case signature != "" && !strings.HasPrefix(signature, "gAAAAA"): // OpenAI's encrypted reasoning begins like this
+	case signature != "" && !strings.HasPrefix(signature, openAIEncrypted):
 		d.thoughts = append(d.thoughts, block{Type: "thinking", Thinking: new(text(m.content)), Signature: signature})
 	}
 }

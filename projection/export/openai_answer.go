@@ -3,6 +3,7 @@ package export
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/runlog/runlog/event/scan"
@@ -53,4 +54,14 @@ func chatAnswer(t turn) json.RawMessage {
 		}
 	}
 	return with(t.own.pieces[0], "tool_calls", array(calls...))
+}
+
+// addEmptyReasoning gives the first message of the assistant the field reasoning_content, if a later one has it. DeepSeek can
+// require it in all of them.
+func addEmptyReasoning(messages []json.RawMessage) {
+	isAnswer := func(m json.RawMessage) bool { return roleOf(m) == "assistant" }
+	reasons := func(m json.RawMessage) bool { return isAnswer(m) && body(m, "reasoning_content") != nil }
+	if at := slices.IndexFunc(messages, isAnswer); slices.IndexFunc(messages, reasons) > at {
+		messages[at] = withText(messages[at], "reasoning_content", "")
+	}
 }

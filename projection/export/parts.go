@@ -41,7 +41,10 @@ func (m *message) parts() []part {
 	return slices.DeleteFunc(all, func(p part) bool { return p.kind == "text" && strings.TrimSpace(p.text) == "" })
 }
 
-func decodePart(raw []byte) part {
+func decodePart(raw []byte) part { return decodePartWith(raw, fromBase64) }
+
+// decodePartWith leaves the base64 of an attachment to dataOf.
+func decodePartWith(raw []byte, dataOf func(string) []byte) part {
 	source := member(raw, "source")
 	p := part{
 		kind: cmp.Or(text(raw, "type"), "part"), text: text(raw, "text"),
@@ -53,9 +56,9 @@ func decodePart(raw []byte) part {
 	case from == "file":
 		p.provider, p.fileID = text(source, "provider"), value
 	case strings.HasPrefix(head, "data:"):
-		p.mime, p.data = cmp.Or(head[len("data:"):], p.mime), fromBase64(data)
+		p.mime, p.data = cmp.Or(head[len("data:"):], p.mime), dataOf(data)
 	case from == "data":
-		p.data = fromBase64(value)
+		p.data = dataOf(value)
 	case strings.HasPrefix(value, "https://"), strings.HasPrefix(value, "http://"):
 		p.url = value
 	case strings.HasPrefix(value, "gs://"):

@@ -73,6 +73,8 @@ type Options struct {
 	Alternate bool
 	// ChatFilesOnly gives Responses and Gemini only the attachments that Chat Completions takes.
 	ChatFilesOnly bool
+	// AfterSummary says that the first message of the assistant can be the note that follows a summary.
+	AfterSummary bool
 }
 
 // Convert returns messages in one of the four formats.
@@ -100,5 +102,8 @@ func Convert(messages []json.RawMessage, format Format, o Options) (p Prompt) {
 		}
 	}
 	p.System, p.Messages = f.write(turns, o.Alternate)
+	if o.AfterSummary && format == FormatOpenAI {
+		addEmptyReasoning(p.Messages)
+	}
 	return p
 }

@@ -52,12 +52,16 @@ func (s Query) CheckLevel(ctx context.Context, state *replica.State) error {
 	return raftlog.ErrUpgrading
 }
 
-// Of returns the conversation that the request wants.
-func (s Query) Of(transcript projection.Fold) projection.ShortConversation {
-	if !s.Wanted {
-		return projection.ShortConversation{Transcript: transcript}
+// Of returns the conversation that the request wants. weighed says that the head of the branch has begun at
+// [event.LevelConversations]. An older run keeps its rules, because the names of its steps depend on its prompt.
+func (s Query) Of(branch projection.ThreadFold, weighed bool) projection.ShortConversation {
+	switch {
+	case !s.Wanted:
+		return projection.ShortConversation{Transcript: branch.Folds[0]}
+	case weighed:
+		return projection.SummarizedBranch(branch)
 	}
-	return projection.Summarized(transcript)
+	return projection.Summarized(branch.Folds[0])
 }
 
 // Log reads the events of a run.

@@ -78,17 +78,61 @@ func promptsOf(t *testing.T, g *group, run event.RunID) map[string]string {
 	for _, route := range []string{"prompt?maxChars=5000", "envelope?at=1&maxChars=5000", "prompt?" + wholeHistory, "envelope?at=1&" + wholeHistory} {
 		for _, format := range []string{"openai", "responses", "anthropic", "gemini"} {
 			path := fmt.Sprintf("/v1/threads/%s/%s&head=%[1]s&format=%[3]s&consistency=linearizable", run, route, format)
-			answer, err := http.Get(g.Servers() + path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			body, err := io.ReadAll(answer.Body)
-			answer.Body.Close()
-			if err != nil || answer.StatusCode != http.StatusOK {
-				t.Fatalf("%s: %s, %v", path, body, err)
-			}
-			prompts[path] = gjson.GetBytes(body, "[system,messages]").Raw
+			prompts[path] = messagesAt(t, g, path)
 		}
 	}
 	return prompts
+}
+
+// messagesAt returns the fields of a response that reach a model.
+func messagesAt(t *testing.T, g *group, path string) string {
+	answer, err := http.Get(g.Servers() + path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	if err != nil || answer.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %s, %v", path, body, err)
+	}
+	return gjson.GetBytes(body, "[system,messages,nextSummary]").Raw
+}
+
+func TestUpgradeKeepsTheSummariesOfOpenRuns(t *testing.T) {
+	t.Parallel()
+	g := prepareGroup(t, t.TempDir(), 1)
+	node := g.Nodes[0]
+	node.Binary = localnode.BinaryAt(t, "e8ab2fd2")
+	g.Start()
+	await.Equal(t, "the old level", uint64(event.LevelLifetimes), func() uint64 { return clusterOf(g).Level })
+	begin := func(run event.RunID) {
+		appendOne(t, g.Client, run, 0, fmt.Sprintf(`{"type":"RUN_STARTED","threadId":%q,"input":{"messages":[%s`+
+			`{"id":"pdf","role":"user","content":[{"type":"document","source":{"type":"data","mimeType":"application/pdf","value":%q}}]},`+
+			`{"id":"t","role":"reasoning","content":"Hm."},{"id":"bill","role":"assistant","content":"A bill."},{"id":"u","role":"user","content":"When?"}]}}`,
+			run, failedTurn, strings.Repeat("A", 40_000)))
+		appendOne(t, g.Client, run, 1, `{"type":"ACTIVITY_SNAPSHOT","messageId":"gist","activityType":"runlog.summary","content":{"text":"Files.","before":"pdf"}}`)
+	}
+	paths := []string{"/v1/runs/RUN/transcript?scope=branch", "/v1/runs/RUN/transcript?scope=branch&aboveChars=20000"}
+	for _, format := range []string{"openai", "responses", "anthropic", "gemini"} {
+		paths = append(paths, "/v1/threads/RUN/prompt?head=RUN&maxChars=20000&format="+format)
+	}
+	read := func(path, run string) string {
+		return messagesAt(t, g, strings.ReplaceAll(path, "RUN", run)+"&summarized=true&at=2&consistency=linearizable")
+	}
+	begin("older")
+	before := map[string]string{}
+	for _, path := range paths {
+		before[path] = read(path, "older")
+	}
+
+	upgrade(g, node)
+	await.Equal(t, "the level", uint64(event.LevelCurrent), func() uint64 { return clusterOf(g).Level })
+	node.Stop()
+	g.Restart(node)
+	begin("newer")
+	for _, path := range paths {
+		if older, newer := read(path, "older"), read(path, "newer"); older != before[path] || newer == older {
+			t.Errorf("%s was\n%.500s\nand is\n%.500s\nand for a new run\n%.500s", path, before[path], older, newer)
+		}
+	}
 }

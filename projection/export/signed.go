@@ -1,0 +1,64 @@
+package export
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/runlog/runlog/event/scan"
+)
+
+// Anthropic signs thinking together with all messages before it, and rejects it after a summary. Other providers need their
+// reasoning back. Gateways pass Anthropic's thinking on in other formats, so a signature of unknown origin counts as Anthropic's.
+
+// openAIEncrypted is how OpenAI's encrypted reasoning begins.
+const openAIEncrypted = "gAAAAA"
+
+// signatureDepth is how many objects and arrays can enclose a signature.
+const signatureDepth = 8
+
+// HasSignedThinking reports whether the answer can have Anthropic's signed thinking.
+func (a Answer) HasSignedThinking() bool {
+	return slices.ContainsFunc(a.pieces, func(piece json.RawMessage) bool { return containsSignature(piece, signatureDepth) })
+}
+
+// IsSignedThinking reports whether a reasoning message of a transcript can be Anthropic's signed thinking.
+func IsSignedThinking(reasoning json.RawMessage) bool {
+	encrypted, metadata := text(reasoning, "encryptedValue"), member(reasoning, "metadata")
+	isOfResponses := strings.HasPrefix(encrypted, openAIEncrypted) ||
+		strings.HasPrefix(encrypted, `{"id":`) || strings.HasPrefix(encrypted, `{"encrypted_content":`) || // of TanStack AI
+		strings.HasPrefix(text(metadata, "openai-agents", "id"), "rs_")
+	return encrypted != "" && !isOfResponses || containsSignature(metadata, signatureDepth)
+}
+
+func containsSignature(value []byte, depth int) bool {
+	if depth == 0 {
+		return false
+	}
+	if scan.IsArray(value) {
+		return slices.ContainsFunc(objects(value), func(v json.RawMessage) bool { return containsSignature(v, depth-1) })
+	}
+	switch origin, _, _ := strings.Cut(text(value, "format"), "-"); origin { // OpenRouter names it
+	case "anthropic":
+		return true
+	case "openai", "azure", "google", "xai":
+		return false
+	}
+	members := scan.Members(value)
+	for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+		var found bool
+		switch string(name) {
+		case "input", "args": // the arguments of a call can have any names
+		case "signature", "redactedData", "redactedContent", "reasoning_opaque":
+			found = len(body(v)) > 0
+		case "type":
+			found = text(v) == "redacted_thinking" || text(v) == "reasoning.encrypted"
+		default:
+			found = containsSignature(v, depth-1)
+		}
+		if found {
+			return true
+		}
+	}
+	return false
+}
