@@ -104,11 +104,15 @@ export interface Histories {
 export interface HistoryOptions {
   /**
    * The model that you will ask, as your requests name it. It gets its own answers back as it has sent them: with ids, signatures,
-   * reasoning, phases, compaction and the provider's own tools. Gemini and DeepSeek need that. `maxChars` does not count these.
+   * reasoning, phases, compaction and the provider's own tools. Gemini and DeepSeek need that. `maxChars` counts what the
+   * transcript shows of these.
    * OpenAI's reasoning is kept only if it has `encrypted_content`, because a reference can expire.
    */
   model?: string;
-  /** Keeps only the newest messages that fit into this many characters, at least 1,000. Default: 10,000,000. */
+  /**
+   * Keeps only the newest messages that fit into this many characters, at least 1,000. Default: 10,000,000. A binary file counts as
+   * an estimate. The user's newest message keeps its files even above the limit.
+   */
   maxChars?: number;
   /** By default, Anthropic gets its earlier thinking if the messages before that are as they were sent. `fetchFor` drops it if the system prompt or the tools have changed, except from requests that are signed for AWS. Give `false` if you change the history. */
   thinking?: boolean;

@@ -2,12 +2,15 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { runlog } from "@runlog/client";
-import { answerOf, chatResponse, invoke, toUIMessages } from "@runlog/client/ai-sdk";
+import { answerOf, chatResponse, invoke, toModelMessages, toUIMessages } from "@runlog/client/ai-sdk";
 import { fetchFor, historyFor } from "@runlog/client/models";
+import { invoke as invokeChat } from "@runlog/client/tanstack";
 import { crashTest } from "@runlog/client/testing";
+import { chat, toolDefinition } from "@tanstack/ai";
 import { simulateReadableStream, streamText } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
 import { startCluster, until } from "../../js/tests/stage.js";
+import { scripted } from "./tanstack-agent.js";
 
 /** @typedef {import("@runlog/client").ServeContext} Context */
 
@@ -27,7 +30,7 @@ function serve(t, answer, options) {
   return { log, agent };
 }
 
-it("a chat of the AI SDK keeps its messages, and its model gets no id without its reasoning", async (t) => {
+it("a chat of the AI SDK keeps its messages, and its kept turns keep their reasoning", async (t) => {
   let answers = 0;
   const model = new MockLanguageModelV4({ async doStream() {
     /** @type {any[]} */
@@ -38,16 +41,32 @@ it("a chat of the AI SDK keeps its messages, and its model gets no id without it
     answers++;
     return { stream: simulateReadableStream({ chunks }) };
   } });
-  const { log, agent } = serve(t, (run) => invoke(run, streamText, { model }), { summarize: { ...summarize, aboveChars: 3000, keepChars: 1500 } });
+  const { log, agent } = serve(t, (run) => invoke(run, streamText, { model }), { summarize: { ...summarize, aboveChars: 6000, keepChars: 3000 } });
   for (let n = 0; n < 5; n++) {
     /** @type {import("ai").UIMessage} */
     const message = { id: `q${n}`, role: "user", parts: [{ type: "text", text: `Q${n}` }] };
     const response = await chatResponse(log, { id: "chat", message }, { agent, runId: `turn-${n}` });
     assert.doesNotMatch(await response.text(), /GIST/);
   }
-  assert.deepEqual(JSON.stringify(model.doStreamCalls[4].prompt).match(/GIST|Q\d|item-[\w-]+/g), ["GIST", "Q2", "Q3", "item-reasoning-3", "item-text-3", "Q4"]);
+  assert.deepEqual(JSON.stringify(model.doStreamCalls[4].prompt).match(/GIST|Q\d|item-[\w-]+/g), ["GIST", "Q2", "item-reasoning-2", "item-text-2", "Q3", "item-reasoning-3", "item-text-3", "Q4"]);
   const shown = toUIMessages(await log.history("chat"));
   assert.deepEqual([shown.length, (await answerOf(log, "turn-3"))?.message], [10, shown[7]]);
+});
+
+it("an answer loses the ids of its items only if a summary has removed all reasoning", async () => {
+  const answer = { id: "a", role: "assistant", content: "Hi", metadata: { "ai-sdk": { providerMetadata: { openai: { itemId: "item" } } } } };
+  for (const keeps of [true, false]) {
+    const summary = { id: "s", role: "user", content: "GIST", metadata: { "runlog.summary": true, ...(keeps && { "runlog.keepsReasoning": true }) } };
+    assert.equal(JSON.stringify(await toModelMessages(/** @type {any[]} */ ([summary, answer]))).includes("itemId"), keeps);
+  }
+});
+
+it("the screenshot of a tool of TanStack AI counts as a file", async (t) => {
+  const image = { type: "image", source: { type: "data", mimeType: "image/png", value: "A".repeat(100_000) } };
+  const tools = [toolDefinition({ name: "shot", description: "" }).server(() => [image])];
+  const { log, agent } = serve(t, (run) => invokeChat(run, chat, { adapter: scripted(), tools }), { summarize: { ...summarize, aboveChars: 20_000 } });
+  for (const content of ["#shot", "Thanks"]) await log.result((await log.ask({ messages: [{ id: content, role: "user", content }] }, { agent, threadId: agent })).runId);
+  assert.deepEqual(JSON.stringify(await log.history(agent)).match(/image\/png|GIST/g), ["image/png"]);
 });
 
 it("the durable fetch is silent in a summary, and check needs the option", async (t) => {

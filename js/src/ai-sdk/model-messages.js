@@ -25,11 +25,12 @@ export async function toModelMessages(history, options) {
     if (role === "user") prompt.add({ role, content: (message === converted.at(-1) ? parts : parts.map(readable)).flatMap(contentOf) });
     if (role === "assistant") await prompt.addAnswer(parts);
   }
-  return hasSummary(all) ? prompt.messages().map(withoutLooseIds) : prompt.messages();
+  const hasLostReasoning = hasSummary(all) && !all.some(({ metadata }) => metadata?.["runlog.keepsReasoning"]);
+  return hasLostReasoning ? prompt.messages().map(withoutLooseIds) : prompt.messages();
 }
 
 /**
- * A summary removes the older reasoning.
+ * In a run from before level 14, a summary removes all older reasoning.
  * @param {{ role: string, content: any[] }} message
  */
 function withoutLooseIds(message) {

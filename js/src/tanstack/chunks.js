@@ -9,6 +9,9 @@ import { checkOptions } from "../options/names.js";
 import { decode, typesKey } from "../values.js";
 /** @import { Client, Json } from "../types.js" */
 
+/** The member of a result's metadata that tells the node that the text is a list of parts. A summary then counts its files as files. */
+const partsKey = "runlog.parts";
+
 /**
  * tailChunks yields the events of a run. tanstack.d.ts describes it.
  * @param {Client} log
@@ -76,6 +79,11 @@ export function withJsonArguments(message) {
  */
 function resultOf(result) {
   const { content, metadata } = result;
+  if (metadata?.[partsKey]) {
+    const rest = { ...metadata };
+    delete rest[partsKey];
+    return resultOf({ ...result, metadata: Object.keys(rest).length > 0 ? rest : undefined });
+  }
   if (metadata?.[typesKey]) return { ...result, content: asChatWrites(content, metadata[typesKey]) };
   if (!metadata?.failed || metadata.tanstack?.state) return result;
   return { ...result, content: JSON.stringify({ error: content }), metadata: { ...metadata, tanstack: { state: "output-error" } } };
@@ -90,6 +98,16 @@ function withParts(message) {
   if (typeof content !== "string" || !content.startsWith("[{") || metadata?.tanstack?.toolResultKind === "text") return message;
   const parts = parsed(content);
   return parts?.every(isPart) ? { ...message, content: parts } : message;
+}
+
+/**
+ * withPartsMark returns the metadata for a tool's result.
+ * @param {unknown} content the output, or the text that `chat` has made of it
+ * @param {Json | undefined} metadata
+ */
+export function withPartsMark(content, metadata) {
+  const parts = withParts({ content, metadata }).content;
+  return Array.isArray(parts) && parts.every(isPart) && parts.some(({ source }) => source) ? { ...metadata, [partsKey]: true } : metadata;
 }
 
 /** @param {any} part */

@@ -9,7 +9,7 @@ import { refuseMistakes } from "../options/names.js";
 import { withResults } from "../records/earlier.js";
 import { LoopSteps } from "../steps/loop-steps.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
-import { toChatMessages } from "./chunks.js";
+import { toChatMessages, withPartsMark } from "./chunks.js";
 import { asAnswered } from "./layout.js";
 import { ModelCalls, errorOf } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
@@ -238,5 +238,5 @@ class Loop {
 function resultOf({ toolCallId, content, metadata }) {
   const { state, toolResultOutcome } = metadata?.tanstack ?? {};
   const outcome = toolResultOutcome === "denied" ? { denied: true } : state === "output-error" ? { failed: true } : undefined;
-  return resultEvent(toolCallId, content, outcome ? { ...metadata, ...outcome } : metadata);
+  return resultEvent(toolCallId, content, outcome ? { ...metadata, ...outcome } : withPartsMark(content, metadata));
 }

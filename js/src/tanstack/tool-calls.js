@@ -2,6 +2,7 @@ import { Context } from "../context/context.js";
 import { interruptedResult } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
+import { withPartsMark } from "./chunks.js";
 import { withResultsInTheirTurns } from "./turns.js";
 /** @import { Attempt, Json } from "../types.js" */
 
@@ -104,7 +105,7 @@ export class ToolCalls {
         if (stored.metadata) context.setResultMetadata(stored.metadata);
         return stored.output;
       }
-      const describe = (/** @type {unknown} */ output) => (typeof output === "string" ? { ...metadata, tanstack: { toolResultKind: "text" } } : metadata);
+      const describe = (/** @type {unknown} */ output) => (typeof output === "string" ? { ...metadata, tanstack: { toolResultKind: "text" } } : withPartsMark(output, metadata));
       const result = this.#steps.tool(toolCallId, run, { ...settings, metadata: describe });
       this.answered.add(toolCallId);
       return await result;
