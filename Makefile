@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps lives traces llama agents frameworks prerelease release notices ci
+.PHONY: help build test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks prerelease release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -67,6 +67,10 @@ steps: ## test the rules of steps with all pairs of languages and more random pr
 lives: ## play random lives of a chat in the app of the guide, with SQLite and Postgres (LIVES=300 FIRST=1)
 	conformance/install apps
 	PATH="$$(scripts/node22.sh):$$PATH" LIVES=$(or $(LIVES),300) FIRST=$(or $(FIRST),1) node --experimental-vm-modules conformance/apps/life.test.js
+
+chats: ## play random chats with and without summaries (CHATS=5 FIRST=1)
+	conformance/install models
+	PATH="$$(scripts/node22.sh):$$PATH" CHATS=$(or $(CHATS),5) FIRST=$(or $(FIRST),1) node conformance/models/summaries.test.js
 
 traces: ## test the traces of runs with the receiver of the OpenTelemetry Collector and with its SDKs (needs Node and micromamba)
 	./conformance/traces/run

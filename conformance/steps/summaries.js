@@ -54,6 +54,17 @@ export const summaries = {
     await stop(plain);
   },
 
+  async "write gets the names of files, and a short form of a large turn"(office) {
+    const bill = { type: "document", source: { type: "url", value: "https://files.example/bill.pdf" } };
+    const messages = [{ id: "q0", role: "user", content: [bill] }, { id: "a0", role: "assistant", content: "a".repeat(50_000) }, { id: "q1", role: "user", content: "Q1" }];
+    const { run, job } = await office.ask(answer, { members: { messages } }), host = office.serve({ summarize }).openAll();
+    job.openAll();
+    await run.ended("completed");
+    assert.deepEqual([seenBy(host), seenBy(job)], [[`[left out: document ${bill.source.value}]`], ["S Q1", "S Q1"]]);
+    assert.match(host.all("history")[0].messages[1].content, /^a{1000,2400} \[… \d+ characters cut\] a{100,800}$/);
+    await stop(host);
+  },
+
   async "later hosts get the same messages, whatever their limits are"(office, next) {
     const { run, job } = await chat(office, 3, [history, model("first"), model("second")]);
     const first = office.serve({ summarize }).openAll();

@@ -62,6 +62,10 @@ func (s *simulation) runRefunds() {
 		s.act(func() { s.requestRefunds(thread) })
 		s.act(func() { s.approveRefunds(thread) })
 	}
+	s.disturbUntilUsersAreDone()
+}
+
+func (s *simulation) disturbUntilUsersAreDone() {
 	s.disturbNodes()
 	for s.busy.Load() > 0 && s.rest(time.Second) {
 	}
@@ -142,15 +146,18 @@ func (s *simulation) sendRefundInput(d dice, thread event.ThreadID, in refundInp
 	if _, err := s.client.CreateRun(s.ctx, n); err != nil {
 		return err
 	}
-	s.act(func() {
-		for time.Since(s.began) < stormTime+patience && s.rest(time.Second) {
-			if r, err := s.client.Run(s.ctx, n.RunID, latest); err == nil && r.Ended {
-				return
-			}
-		}
-		s.locked(func() { s.breaks("every run ends", thread, "%s is open", n.RunID) })
-	})
+	s.act(func() { s.requireEnd(thread, n.RunID) })
 	return nil
+}
+
+// requireEnd waits for the end of a run.
+func (s *simulation) requireEnd(thread event.ThreadID, id event.RunID) {
+	for time.Since(s.began) < stormTime+patience && s.rest(time.Second) {
+		if r, err := s.client.Run(s.ctx, id, latest); err == nil && r.Ended {
+			return
+		}
+	}
+	s.locked(func() { s.breaks("every run ends", thread, "%s is open", id) })
 }
 
 // refundAgent is the agent of all hosts in this simulation.

@@ -51,6 +51,9 @@ type interpreter struct {
 
 // agent is the agent of all hosts.
 func (s *simulation) agent(ctx context.Context, on *host, r event.Run) (err error) {
+	if s.overlaps {
+		return s.slowAgent(ctx, r)
+	}
 	if s.refunds {
 		return s.refundAgent(ctx, r)
 	}

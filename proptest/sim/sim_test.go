@@ -110,6 +110,8 @@ func report(t *testing.T, h *history) {
 		test = "SimulationOfDeletions"
 	} else if h.refunds {
 		test = "SimulationOfApprovals"
+	} else if h.overlaps {
+		test = "SimulationOfOverlaps"
 	}
 	fmt.Fprintf(&text, "    go test ./proptest/sim -run '%s$' -first %d -seeds 1 -count 20 -failfast", test, h.seed)
 	for _, f := range without {
@@ -138,6 +140,7 @@ type setting struct {
 	agents                                    []event.AgentName // each host serves all of them
 	deletes                                   bool              // a user deletes a chat
 	refunds                                   bool              // customers ask for refunds, and no program runs
+	overlaps                                  bool              // the runs of a chat work at the same time, and no program runs
 
 	// Only the simulation of jobs has the following.
 	queue  bool
@@ -218,7 +221,7 @@ func start(t *testing.T, set setting) *simulation {
 	s := newSimulation(t, newHistory(set))
 	s.database = newDatabase(s.seed)
 	g := s.generator()
-	if !s.refunds {
+	if !s.refunds && !s.overlaps {
 		s.plan(g)
 	}
 	if s.queue {
@@ -238,6 +241,10 @@ func (s *simulation) connectUsers() {
 
 // run returns when all users are done and all runs have ended, or when that takes too long.
 func (s *simulation) run() {
+	if s.overlaps {
+		s.runOverlaps()
+		return
+	}
 	if s.refunds {
 		s.runRefunds()
 		return

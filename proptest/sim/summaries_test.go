@@ -11,14 +11,18 @@ import (
 )
 
 // summarize returns the option of a host. In some seeds, all hosts have it, each with its own limit.
-func (s setting) summarize(host string) *steps.Summarize {
+func (s *simulation) summarize(host string) *steps.Summarize {
+	above := 1 + roll(s.seed, "summaries", host).IntN(400)
+	if s.overlaps {
+		return &steps.Summarize{AboveChars: above, Write: s.summarizeFacts}
+	}
 	if s.upgrades() || !roll(s.seed, "summaries").chance(0.5) {
 		return nil
 	}
 	write := func(_ context.Context, messages []client.Message, _ *steps.Step) (string, error) {
 		return rand.Text() + "\n" + strings.Join(labelsIn(messages), " "), nil
 	}
-	return &steps.Summarize{AboveChars: 1 + roll(s.seed, "summaries", host).IntN(400), Write: write}
+	return &steps.Summarize{AboveChars: above, Write: write}
 }
 
 func (s *stay) hasSummary() bool {

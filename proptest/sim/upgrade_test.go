@@ -29,7 +29,7 @@ type upgrade struct {
 
 // upgrades reports whether the seed has a trial.
 func (s setting) upgrades() bool {
-	return s.nodeFaults && !s.refunds && roll(s.seed, "upgrade").chance(0.4)
+	return s.nodeFaults && !s.refunds && !s.overlaps && roll(s.seed, "upgrade").chance(0.4)
 }
 
 func (u *upgrade) configure(i int, cfg *server.Config) {

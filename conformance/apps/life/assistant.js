@@ -20,6 +20,7 @@ function checkPrompt(prompt) {
   for (const [at, { content }] of prompt.entries()) {
     assert.ok(content.length > 0, "a message is empty");
     assert.deepEqual(idsOf(at + 1, "tool-result"), idsOf(at, "tool-call"), "each call needs its result");
+    assert.ok(idsOf(at, "tool-call").length === 0 || content[0].type === "reasoning", "each call needs its reasoning");
   }
 }
 
@@ -88,6 +89,9 @@ export class Assistant {
   async *#answer(prompt, signal) {
     const wish = wordsOf(prompt.slice(-1)).at(-1)?.match(/\w+/)?.[0] ?? "";
     if (wish in this.tools) {
+      yield { type: "reasoning-start", id: "0" };
+      yield { type: "reasoning-delta", id: "0", delta: crypto.randomUUID().padEnd(6000, " hm") };
+      yield { type: "reasoning-end", id: "0" };
       yield { type: "tool-call", toolCallId: crypto.randomUUID(), toolName: wish, input: "{}" };
       yield { type: "finish", finishReason: { unified: "tool-calls" }, usage };
       return;

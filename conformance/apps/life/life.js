@@ -11,6 +11,9 @@ import { Server } from "./server.js";
 
 const turns = 5;
 const wishes = ["chat", "chat", "search", "pay", "locate", "fail"];
+/** @param {string} mediaType @param {number} bytes @returns {import("ai").FileUIPart} */
+const file = (mediaType, bytes) => ({ type: "file", mediaType, url: `data:${mediaType};base64,${Buffer.alloc(bytes, mediaType).toString("base64")}` });
+const attachments = [[], [file("application/pdf", 230_000)], [], [file("image/jpeg", 400_000)], [], [file("audio/wav", 256_000)]];
 const questionsOf = (/** @type {UIMessage[]} */ messages) => messages.filter(({ role }) => role === "user");
 /** A failed answer is not saved, so its words are left out of all comparisons. @param {string[]} words */
 const withoutFailed = (words) => words.filter((word) => !word.startsWith("<failed"));
@@ -144,7 +147,7 @@ export class Life {
     const text = this.#assistant.word(wish);
     this.story.push(text);
     this.#asked.push(text);
-    this.#track(this.#tab.sendMessage({ text, messageId }, { headers }));
+    this.#track(this.#tab.sendMessage({ text, files: attachments[this.#asked.length % attachments.length], messageId }, { headers }));
   }
 
   /** rewind picks a question, and forgets the later ones. @param {0 | 1} kept 1 if the question itself stays */
