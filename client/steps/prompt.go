@@ -20,6 +20,7 @@ type PromptOptions struct {
 	// model, it gets them as it has sent them. The credential then needs the verb write on the thread.
 	Model string
 	// MaxChars keeps only the newest messages that fit into so many characters, at least 1,000. 0 means 10,000,000.
+	// A binary file counts as an estimate. The user's newest message keeps its files even above the limit.
 	MaxChars int
 	// WithoutThinking leaves out Anthropic's thinking, whose signature covers all that came before it. Set it if you change
 	// earlier messages, the system prompt or the tools. A prompt that MaxChars has shortened never has thinking.

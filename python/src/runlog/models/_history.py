@@ -28,8 +28,8 @@ async def history_for(
     - `gemini`: `contents`, and a `config` with `system_instruction` if the conversation has instructions.
 
     Each call of a tool has a result. A note replaces an attachment that `model` has rejected, or without it any model.
-    With `max_chars`, the oldest messages are left out. A picture that a model has made is in a message of the user,
-    unless the model's own answer has it.
+    With `max_chars`, the oldest messages are left out, but no file of the user's newest message. A picture that a model
+    has made is in a message of the user, unless the model's own answer has it.
 
     The calls of earlier runs have the results that this run has given them so far. `max_chars` does not count those.
     If the run's answer to a question is a refusal (see `durable_tool`) or a cancel, that call gets the result
@@ -37,8 +37,8 @@ async def history_for(
 
     `model` is the model that you will ask, as your requests name it. It gets its own answers back as it has sent them:
     with ids, signatures, reasoning, phases, compaction and the provider's own tools. Gemini and DeepSeek need that.
-    `max_chars` does not count these. OpenAI's reasoning is kept only if it has `encrypted_content`, because a reference
-    can expire.
+    `max_chars` counts what the transcript shows of these. OpenAI's reasoning is kept only if it has
+    `encrypted_content`, because a reference can expire.
 
     The thinking of Anthropic is left out if the messages before it differ from those that were sent. The transport
     drops it if the system prompt or the tools have changed, except from requests that are signed for AWS. Set
