@@ -146,6 +146,11 @@ export interface ChatResponseOptions extends HidingOptions, WaitOptions, Omit<As
   trusted?: boolean;
   /** `messages` are the rows of your table. The conversation gains those that it lacks, and they start a new retention time. */
   fromTable?: boolean;
+  /**
+   * `messages` are the whole list of the page. A user message follows the message before it in that list, on any branch of the
+   * thread. So a stale tab begins a branch, too. An unknown id changes nothing. It cannot be used with `message` or `fromTable`.
+   */
+  fromPage?: boolean;
 }
 
 /**

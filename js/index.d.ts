@@ -590,6 +590,12 @@ export interface AskOptions<Name = string> {
   signal?: AbortSignal;
 }
 
+export interface SubmitOptions extends Omit<AskOptions, "runId" | "onBusy" | "startAt" | "newBranch"> {
+  threadId: string;
+  /** The last run that this page has loaded or followed. It tells the turns that the user has removed from those of other tabs. */
+  shownRunId?: string;
+}
+
 export interface ScheduleOptions<Name = string> extends Pick<AskOptions<Name>, "agent" | "limit" | "priority" | "timeoutMs" | "retainMs" | "metadata" | "signal"> {
   /** Five fields, such as `0 7 * * MON-FRI`. Or `@hourly`, `@daily`, `@weekly`, `@monthly`, or `@every 90s` with at least one second. */
   cron: string;
@@ -940,9 +946,15 @@ export declare class Runlog {
   follow<E extends AgentEvent = AgentEvent & Record<string, any>>(threadId: string, options?: { after?: string; signal?: AbortSignal }): AsyncGenerator<{ cursor: string; event: E }, void, void>;
   /**
    * Joins a conversation like an AG-UI client, with the RunAgentInput that it sends: the conversation as a snapshot, and the
-   * answer in progress. For the option `fetch` of `HttpAgent`.
+   * answer in progress. For the option `fetch` of `HttpAgent`. The default `scope` is `thread`, which includes replaced turns.
    */
-  connect(input: { threadId: string }, options?: { signal?: AbortSignal | null }): Promise<Response>;
+  connect(input: { threadId: string }, options?: { scope?: "thread" | "branch"; signal?: AbortSignal | null }): Promise<Response>;
+  /**
+   * `ask` for a page that has the whole conversation as AG-UI messages. Only the user messages at its end are sent. New ones join
+   * the queue. One whose id the conversation has replaces that message and all later ones, and cancels their runs and interrupts.
+   * With `shownRunId`, a page can also cut its list, or return to an older branch.
+   */
+  submit<Input extends { messages: ReadonlyArray<{ id: string; role: string }> }>(input: Input, options: SubmitOptions): Promise<{ runId: string; threadId: string }>;
   /** The run, or null if there is none with this id. */
   run(runId: string, options?: { signal?: AbortSignal }): Promise<RunDetails | null>;
   /** The messages of a run. With the scope `branch` or `thread`, those of earlier runs come first. */

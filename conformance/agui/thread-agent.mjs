@@ -2,13 +2,21 @@ import { HttpAgent } from "@ag-ui/client";
 
 /** A conversation in runlog, as an agent of the AG-UI client. */
 export class ThreadAgent extends HttpAgent {
+  /** The last run that the page has got. A turn that it lacks after that was removed by the user. @type {string | undefined} */
+  shownRunId;
+  /** The run of the last runAgent(). @type {Promise<{ runId: string }> | undefined} */
+  asked;
+
   /**
-   * @param {import("@runlog/client").Runlog} log
+   * @param {import("@runlog/client/page").PageClient} log
    * @param {string} threadId
    */
   constructor(log, threadId) {
-    super({ threadId, url: "", fetch: (_url, { body, signal }) => log.connect(JSON.parse(String(body)), { signal }) });
+    super({ threadId, url: "", fetch: (_url, { body, signal }) => log.connect(JSON.parse(String(body)), { scope: "branch", signal }) });
     this.log = log;
+    this.subscribe({
+      onRunStartedEvent: ({ event }) => void (this.shownRunId = event.runId),
+    });
   }
 
   /**
@@ -28,13 +36,12 @@ export class ThreadAgent extends HttpAgent {
   }
 
   /**
-   * runAgent() creates a run with what the user has said, waits for its turn, and follows the answer.
+   * runAgent() creates a run with what the user has said or edited, waits for its turn, and follows the answer.
    * @param {import("@ag-ui/client").RunAgentInput} input
    */
   run(input) {
-    const { threadId, runId, messages, resume } = input;
-    const said = messages.slice(messages.findLastIndex(({ role }) => role !== "user") + 1);
-    const asked = this.log.ask({ ...input, messages: said }, { key: runId, threadId, onBusy: resume?.length ? "reject" : "enqueue" });
+    const asked = this.log.submit(input, { key: input.runId, threadId: input.threadId, shownRunId: this.shownRunId });
+    this.asked = asked;
     const answer = new HttpAgent({
       url: "",
       fetch: async (url, init) => {
@@ -44,6 +51,12 @@ export class ThreadAgent extends HttpAgent {
       },
     });
     return answer.run(input);
+  }
+
+  /** abortRun() also cancels the run of runAgent(). To leave it running, call detachActiveRun(). */
+  abortRun() {
+    this.asked?.then(({ runId }) => this.log.cancel(runId)).catch(console.error);
+    super.abortRun();
   }
 
   /**

@@ -41,7 +41,7 @@ function serve(t, prefix) {
 async function echo(run, rest) {
   const [decision] = run.input.resume ?? [];
   const question = run.messages.at(-1).content;
-  if (decision) return run.step("order", (step) => step.emit({ type: "STATE_DELTA", delta: [{ op: "add", path: "/ordered", value: decision.payload.approved }] }));
+  if (decision?.status === "resolved") return run.step("order", (step) => step.emit({ type: "STATE_DELTA", delta: [{ op: "add", path: "/ordered", value: decision.payload.approved }] }));
   await run.step("answer", async (step) => {
     step.text("re:");
     if (question.includes("slow")) await new Promise((resolve) => (rest.then(resolve), step.signal.addEventListener("abort", resolve)));
@@ -95,6 +95,28 @@ test("a message during an answer cancels the question at its end", async (t) => 
   await until("the second answer", () => first.log.history("other").then((history) => shown(history) === "slow pizza|re:slow pizza|no|re:no"));
   await reloaded.connectAgent();
   assert.deepEqual([shown(reloaded), reloaded.pendingInterrupts], ["slow pizza|re:slow pizza|no|re:no", []]);
+});
+
+test("an edit replaces a turn with its question, also in a tab that has the old turn", async (t) => {
+  serve(t, "edit");
+  const [first, second] = [tab("edit"), tab("edit")];
+  await ask(first, "pizza");
+  await second.connectAgent();
+  first.setMessages([{ ...first.messages[0], content: "soup" }]);
+  await first.runAgent({ resume: [{ interruptId: "order", status: "cancelled" }] });
+  const stale = tab("edit");
+  stale.setMessages([{ id: "thought", role: "reasoning", content: "replaced" }, ...second.messages]);
+  await stale.connectAgent();
+  for (const agent of [first, stale]) assert.deepEqual([shown(agent), agent.pendingInterrupts], ["soup|re:soup", []]);
+});
+
+test("a tab gets the open question of an earlier run", async (t) => {
+  const { host } = serve(t, "earlier");
+  const [first, second] = [tab("earlier"), tab("earlier")];
+  await ask(first, "pizza");
+  await host.result((await first.enqueue(said("soon"))).runId);
+  await second.connectAgent();
+  assert.deepEqual(second.pendingInterrupts.map(({ id }) => id), ["order"]);
 });
 
 test("a cancel keeps the text so far", async (t) => {

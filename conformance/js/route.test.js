@@ -1,5 +1,6 @@
 // An app with its own routes and table, the SDK's own transport, and a secure node. conformance/apps has real servers and kills.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { DefaultChatTransport, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, stepCountIs, streamText, tool } from "ai";
 import { runlog } from "@runlog/client";
@@ -541,4 +542,63 @@ it("counts the tokens that a tool reports", async (t) => {
   await app.page().sendMessage({ text: "Hi" });
   const { usage } = await app.newest();
   assert.deepEqual(Object.fromEntries(usage.map((/** @type {any} */ { model, outputTokens }) => [model, outputTokens])), { inner: 3000, script: 6 });
+});
+
+describe("fromPage", () => {
+  /** askWith returns the prompt for a list of ids. `a!` is the answer to `a`. @type {(app: ReturnType<typeof start>, model: any) => (ids: string, answerId?: string) => Promise<unknown>} */
+  const askWith = (app, model) => async (ids, answerId = `${ids.at(-1)}!`) => {
+    const messages = ids.split(" ").map((id) => said(id, id.endsWith("!") ? "assistant" : id === "rule" ? "system" : "user"));
+    await (await app.post({ messages }, { fromPage: true, answerId })).text();
+    return heard(model);
+  };
+
+  it("follows the message before, on any branch, and keeps the logged content", async (t) => {
+    let count = 0;
+    const model = scripted(() => text(String(++count))), ask = askWith(start(t, { model }), model);
+    assert.equal(await ask("old old! a"), "old,old!,a");
+    assert.equal(await ask("old old! a", "again!"), "old,old!,a");
+    assert.equal(await ask("old old! a a! b"), "old,old!,a,1,b");
+    assert.equal(await ask("old old! a again! rule c"), "old,old!,a,2,c");
+    assert.equal(await ask("old old! a a! b"), "old,old!,a,1,b");
+    assert.equal(await ask("old old! d"), "old,old!,d");
+    assert.equal(await ask("old unknown! e"), "old,old!,d,6,e");
+    assert.equal(await ask("f"), "f");
+  });
+
+  it("cancels the approval of the branch that it leaves", async (t) => {
+    const { paid, settings } = payment(), app = start(t, settings), chat = app.page({}, { fromPage: true });
+    await chat.sendMessage({ text: "900" });
+    const older = plain(chat.messages);
+    chat.messages = [];
+    await chat.sendMessage({ text: "90" });
+    const part = older[1].parts.at(-1);
+    Object.assign(part, { state: "approval-responded", approval: { ...part.approval, approved: true } });
+    assert.equal((await app.post({ messages: older }, { fromPage: true })).status, 409);
+    chat.messages = older;
+    await chat.sendMessage({ text: "9" });
+    assert.equal(heard(settings.model), "900,,,9");
+    assert.deepEqual([paid, (await client().thread(app.id)).interrupts.map(({ status }) => status).sort()], [[], ["cancelled", "cancelled", "pending"]]);
+  });
+
+  it("rejects a request that lacks the page's list", async () => {
+    await assert.rejects(chatResponse(client(), { id: "a", message: said("a") }, { fromPage: true }), /TypeError.* with message/);
+    await assert.rejects(chatResponse(client(), { id: "a", messages: [said("a")] }, { fromPage: true, fromTable: true }), /TypeError.* with fromTable/);
+  });
+});
+
+it("the host of the guide gets the body, also after an approval that bypasses the route", async (t) => {
+  const guide = readFileSync(new URL("../../docs/howto/your-app.md", import.meta.url), "utf8");
+  const modelOf = new Function("run", `${guide.match(/^const .*forwardedProps.*/m)} return modelId;`);
+  const { settings } = payment(), app = start(t, settings), agent = "picker", chosen = /** @type {string[]} */ ([]);
+  void app.host.serve((run) => (chosen.push(modelOf(run)), invoke(run, streamText, settings)), { agent });
+  async function approveAsStaff() {
+    const { interruptId } = (await client().thread(app.id)).interrupts.find(({ status }) => status === "pending") ?? {};
+    const { runId } = await client().ask({ resume: [{ interruptId, status: "resolved", payload: { approved: true } }] }, { threadId: app.id });
+    await client().result(runId);
+  }
+  for (const models of [["large"], ["small", "other"]]) {
+    for (const modelId of models) await (await app.post({ message: said(modelId) }, { agent, body: { modelId } })).text();
+    await approveAsStaff();
+  }
+  assert.deepEqual(chosen, ["large", "large", "small", "other", "small"]); // the guide names the last case as a limit
 });

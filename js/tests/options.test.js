@@ -35,7 +35,7 @@ it("each method of the client refuses a wrong option before its first request", 
   const silent = runlog(cluster.urls, { fetch: () => assert.fail("a request") });
   const agent = () => {};
   /** @type {Record<string, unknown[]>} */
-  const leading = { record: [agent], serve: [agent], check: [agent], ask: [{}], connect: [{}], ticket: [[]], schedule: ["id", {}], stats: [], threads: [], runs: [], interrupts: [], changes: [], sync: [], schedules: [] };
+  const leading = { record: [agent], serve: [agent], check: [agent], ask: [{}], submit: [{}], connect: [{}], ticket: [[]], schedule: ["id", {}], stats: [], threads: [], runs: [], interrupts: [], changes: [], sync: [], schedules: [] };
   for (const method of Object.keys(optionNames).filter((name) => name in silent && name !== "drain" && name !== "handler")) {
     const called = silent[method](...(leading[method] ?? ["id"]), { abortSignal: 1 });
     await assert.rejects(called.next?.() ?? called, { name: "TypeError", message: `runlog: ${method} has no option "abortSignal". Use signal` });

@@ -15,23 +15,31 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
   const idOf = async (runId: string) => (await asked.get(runId))?.runId ?? runId;
   /** The page keeps a message that the cluster has refused as too large. It would fail each later request. */
   const refused = new Set<string>();
+  /** The last run that the page has got of each thread. A turn that the page lacks after that was removed by the user. */
+  const shown = new Map<string, { runId?: string; stream?: AbortSignal }>();
 
   const follow = (runId: string, signal?: AbortSignal) => tailChunks<StreamChunk>(log, runId, { signal });
 
   return {
-    /** Creates a run with what the user has said or approved, and follows the answer. */
+    /** Creates a run with what the user has said, edited or approved, and follows the answer. */
     async *connect(messages, _data, signal, { threadId, runId, resume, ...run }) {
-      const all = uiMessagesToWire(messages);
-      const said = all.slice(all.findLastIndex(({ role }) => role !== "user") + 1).filter((message) => message === all.at(-1) || !refused.has(message.id));
+      const all = uiMessagesToWire(messages).filter(({ id }, i, { length }) => i === length - 1 || !refused.has(id));
       const parentRunId = run.parentRunId && (await idOf(run.parentRunId));
-      const onBusy = parentRunId || resume?.length ? "reject" : "enqueue"; // a new message follows the run before it
       const answers = resume?.map((answer) => ({ ...answer, metadata: { ...answer.metadata, "runlog.askedBy": parentRunId } }));
-      asked.set(runId, log.ask({ threadId, runId, parentRunId, messages: said, resume: answers }, { key: runId, threadId, parentRunId, onBusy }));
+      const before = shown.get(threadId);
+      const shownRunId = before?.stream?.aborted === false ? undefined : before?.runId; // only another view sends during a stream
+      asked.set(runId, log.submit({ threadId, runId, parentRunId, messages: all, resume: answers }, { key: runId, threadId, parentRunId, shownRunId }));
       const given = await idOf(runId).catch((error) => {
-        if (error.code === "too_large" && said.length > 0) refused.add(said[said.length - 1].id);
+        if (error.code === "too_large" && all.at(-1)?.role === "user") refused.add(all[all.length - 1].id);
         throw error;
       });
-      for await (const event of follow(given, signal)) yield event.type.startsWith("RUN_") ? renamed(event, given, runId) : event;
+      const current = { runId: given, stream: signal };
+      shown.set(threadId, current);
+      try {
+        for await (const event of follow(given, signal)) yield event.type.startsWith("RUN_") ? renamed(event, given, runId) : event;
+      } finally {
+        current.stream = undefined;
+      }
     },
 
     /** Follows an answer in progress from its beginning. */
@@ -42,7 +50,10 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
 
     /** Loads the conversation, the answer in progress, and the questions that wait for the user. */
     async hydrate(threadId) {
-      const { messages, activeRun, interrupts } = await log.thread(threadId);
+      shown.delete(threadId);
+      const { activeRun, runs } = await log.thread(threadId);
+      const { messages, interrupts } = await log.history(threadId); // without replaced turns
+      shown.set(threadId, { runId: (activeRun ?? runs.find(({ skipped }) => !skipped))?.runId });
       const open = interrupts.filter(({ status }) => status === "pending");
       const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId); // TanStack AI answers the interrupts of one run
       return {

@@ -1,8 +1,9 @@
 // What a page has posted to a route. The cluster trusts the route's key, so the rules for tickets are applied here.
+import { findBranch } from "../cluster/branches.js";
 import { isRestricted } from "../conversation/questions.js";
 import { wasDeleted } from "./deleted.js";
 import { keptBefore, lackingRows, withRows } from "./table.js";
-import { answerId as answerIdOf, answeredAs, sameCall } from "./ui-messages.js";
+import { answerId as answerIdOf, answeredAs, sameCall, toUIMessages } from "./ui-messages.js";
 
 /** Refusal is a mistake of the page, which gets its text. */
 export class Refusal extends Error {
@@ -25,12 +26,16 @@ const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(me
 
 /**
  * requestOf returns a request in which only the last message counts. The earlier ones fill an empty thread, or with `fromTable` its gaps.
+ * With `fromPage`, they show which logged message it follows.
  * @param {import("../types.js").Nodes} nodes
  * @param {any} posted
  * @param {import("../../ai-sdk.js").ChatResponseOptions} options
  * @returns {import("./request.js").ChatRequest}
  */
-export function requestOf(nodes, posted, { answerId, trusted, fromTable, body, onBusy }) {
+export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPage, body, onBusy }) {
+  if (fromPage && (fromTable || posted?.message)) {
+    throw new TypeError(`runlog: fromPage needs the page's whole list as messages, so it cannot be used with ${fromTable ? "fromTable" : "message"}`);
+  }
   const given = messagesOf(posted).filter((message) => trusted || !isInstruction(message));
   if (!isName(posted?.id) || !isTurn(given.at(-1)) || !isMessage(given.at(-1))) {
     throw new Refusal(400, "The request needs an id, and UI messages that end with one of the user or the assistant.");
@@ -49,11 +54,17 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, body, o
     chatId: posted.id,
     messages: [last],
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
+    async choose(thread, newest) {
+      if (!fromPage) return newest;
+      return (await findBranch(nodes, thread, newest, (branch) => upTo(toUIMessages(branch), earlier) !== undefined)) ?? newest;
+    },
     async edit(logged, thread, rewrite) {
       if ([...logged, ...given].some((message) => message?.id === last.id && message.role !== last.role)) throw new Refusal(400, "A message with another role has this id.");
       if (!trusted && thread.interrupts.some(({ interruptId, interrupt, status }) => status === "pending" && isRestricted(interrupt) && decides(interruptId))) {
         throw new Refusal(403, "An answer to this question needs the permission write.");
       }
+      const followed = fromPage && last.role === "user" && upTo(logged, earlier);
+      if (followed) return followed;
       const kept = fromTable && last.role === "user" ? keptBefore(logged, last, later) : logged;
       if (earlier.length === 0) return kept;
       if (!fromTable) return logged.length > 0 || (await wasDeleted(nodes, thread)) ? logged : [...checked(earlier), checkedLast()];
@@ -66,6 +77,19 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, body, o
       return withRows(rewrite, { kept, rows: earlier, lacking, last: checkedLast(), body, mayBranch });
     },
   };
+}
+
+/**
+ * upTo returns the logged messages up to the last one that a page shows, or nothing if they lack it. An answer that has failed or
+ * was stopped can be empty. Then only its question has its id.
+ * @param {any[]} logged
+ * @param {any[]} shown
+ */
+function upTo(logged, shown) {
+  if (shown.length === 0) return [];
+  const id = shown.at(-1)?.id;
+  const at = logged.findLastIndex((message) => message.id === id || (message.role === "user" && answerIdOf(message) === id));
+  return at < 0 ? undefined : logged.slice(0, at + 1);
 }
 
 /** @param {any[]} messages that the log will get */

@@ -1,4 +1,6 @@
 // What a request of a chat asks the log for.
+import { askAsAllowed } from "../client/ask.js";
+import { placeAfter } from "../cluster/branches.js";
 import { copiesOf } from "../cluster/copies.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { claimsLevel } from "../cluster/level.js";
@@ -25,6 +27,7 @@ import { answerId, chosenIds, sameCall } from "./ui-messages.js";
  * @property {object} [body]
  * @property {import("./loaded.js").Loaded} [loaded] the part of the thread that the page has
  * @property {AskOptions} [asking] the options of a route
+ * @property {(thread: Thread, newest: Branch) => Promise<Branch>} [choose] returns the branch that a question continues
  * @property {(logged: any[], thread: Thread, rewrite: Rewrite) => Promise<any[]>} edit makes the page's edits in a conversation
  * @typedef {Object} Reply the answer that a request of a chat streams
  * @property {string} messageId
@@ -76,11 +79,7 @@ export async function cancel(log, runId, signal) {
  * @param {AskOptions} options
  */
 async function ask(log, { chatId, body, asking, signal }, input, options) {
-  const create = (/** @type {typeof options} */ more) => log.ask({ ...input, forwardedProps: body }, { ...asking, signal, threadId: chatId, onBusy: "reject", ...options, ...more });
-  const { runId } = await create({}).catch((error) => {
-    if (hasCode(error, "forbidden") && error.problem?.member === "onBusy") return create({ onBusy: undefined }); // the ticket has its own value
-    throw error;
-  });
+  const { runId } = await askAsAllowed(log, { ...input, forwardedProps: body }, { ...asking, signal, threadId: chatId, onBusy: "reject", ...options });
   return log._tenant.inCluster(runId);
 }
 
@@ -106,7 +105,8 @@ async function sendQuestion(log, request) {
     await cancel(log, waiting.runId, request.signal); // the user has edited the question before its turn
     return sendQuestion(log, request);
   }
-  const branch = await branchOf(log, request, thread);
+  const newest = await branchOf(log, request, thread);
+  const branch = (await request.choose?.(thread, newest)) ?? newest;
   const rewrite = new Rewrite(log._nodes, thread, branch);
   const waits = new Set(queued.flatMap((run) => run.messages.map(({ id }) => id)));
   for (const { id } of branch.messages) waits.delete(id); // the run has taken it since the thread was read
@@ -116,11 +116,12 @@ async function sendQuestion(log, request) {
   const { messages: added, place } = await rewrite.to([...before, last]);
   const answer = rewrite.logged.at(-1), own = (request.shown ?? messages).findLast(({ id }) => id === answer?.id);
   // While the run is open, a call without a result can be one that its host works on.
-  if (own && thread.runs[0].ended && before.includes(answer)) added.splice(place ? -1 : 0, 0, ...outputsOf(answer, own));
+  if (own && (thread.runs[0].ended || branch !== newest) && before.includes(answer)) added.splice(place ? -1 : 0, 0, ...outputsOf(answer, own));
   const row = before.at(-1), posted = request.shown?.findLast(({ id }) => id === row?.id);
   if (posted && row.role === "assistant" && !rewrite.logged.includes(row)) added.splice(-1, 0, ...withRowVersion(outputsOf(row, posted), thread));
-  const appended = canQueue ? { onBusy: /** @type {const} */ ("enqueue") } : { parentRunId: branch.runIds.at(-1) };
-  return ask(log, request, { messages: added, resume: resumeOf(branch, []) }, { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) });
+  const appended = canQueue && branch === newest ? { onBusy: /** @type {const} */ ("enqueue") } : placeAfter(branch);
+  const interrupts = [...new Set([...newest.interrupts, ...branch.interrupts])];
+  return ask(log, request, { messages: added, resume: resumeOf({ interrupts }, []) }, { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) });
 }
 
 /**
@@ -191,7 +192,7 @@ export async function eventAt(nodes, runId, offset, init) {
 
 /**
  * resumeOf answers all open interrupts. The conversation goes on, so those without a decision are cancelled.
- * @param {Branch} branch
+ * @param {Pick<Branch, "interrupts">} branch
  * @param {any[]} parts of the page's answer
  */
 function resumeOf({ interrupts }, parts) {

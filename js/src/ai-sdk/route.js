@@ -22,12 +22,13 @@ const heartbeatMs = 10_000;
  */
 export async function chatResponse(log, posted, options = {}) {
   const {
-    answerId = crypto.randomUUID(), body, stopWith, trusted, fromTable, onBusy = "interrupt", waitMs, signal, sendReasoning, sendSources, onError, redactToolErrors, ...asking
+    answerId = crypto.randomUUID(), body, stopWith, trusted, fromTable, fromPage, onBusy = "interrupt", waitMs, signal, sendReasoning, sendSources, onError, redactToolErrors, ...asking
   } = checkOptions("chatResponse", options);
   checkName("answerId", answerId);
   const hide = hiding({ sendReasoning, sendSources, onError, redactToolErrors });
+  const flags = { trusted: flagOf("trusted", trusted), fromTable: flagOf("fromTable", fromTable), fromPage: flagOf("fromPage", fromPage) };
   try {
-    const request = requestOf(log._nodes, posted, { answerId, body, onBusy, trusted: flagOf("trusted", trusted), fromTable: flagOf("fromTable", fromTable) });
+    const request = requestOf(log._nodes, posted, { answerId, body, onBusy, ...flags });
     const reply = await inChat(log, request.chatId, { waitMs, signal }, (_, signal) => send(log, { ...request, body, signal, asking: { ...asking, onBusy } }));
     const stop = () => reply.runId && log.cancel(reply.runId).catch(console.error);
     if (stopWith?.aborted) await stop();

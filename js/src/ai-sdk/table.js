@@ -1,13 +1,12 @@
 // The rows of an app's table that a thread lacks, for example after a turn through another route, or after a purge.
 import { inputLimit } from "../client/input-files.js";
+import { otherBranches } from "../cluster/branches.js";
 import { readBranch } from "../cluster/history.js";
-import { threadPath } from "../cluster/nodes.js";
-import { fallback } from "../error.js";
 import { summaryType } from "../events.js";
 import { wasDeleted } from "./deleted.js";
 import { fromUIMessage } from "./from-ui.js";
 import { answerId, sourcedMessages, toUIMessages } from "./ui-messages.js";
-/** @import { Branch, Nodes, Thread } from "../types.js" */
+/** @import { Nodes, Thread } from "../types.js" */
 
 /** Room for the ids and the `resume` of a run's first event. */
 const reservedBytes = 64 << 10;
@@ -63,28 +62,6 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   const older = new Set(ids.slice(0, cut)), newer = new Set(ids.slice(cut));
   const end = rows.findIndex((row) => newer.has(row?.id));
   return rows.slice(0, end < 0 ? rows.findLastIndex((row) => older.has(row?.id)) + 1 : end);
-}
-
-/**
- * otherBranches yields the branches that edits have left behind, the newest first.
- * @param {Nodes} nodes
- * @param {Thread} thread
- * @param {Branch} branch
- */
-async function* otherBranches(nodes, thread, branch) {
-  const seen = new Set(branch.runIds);
-  for (let before = ""; ; ) {
-    const { runs, nextCursor } = await nodes.json(threadPath(thread.threadId, `?messages=false&consistency=linearizable&limit=1000${before}`));
-    for (const { runId, skipped, wait } of runs) {
-      if (seen.has(runId) || skipped || wait?.for === "thread") continue;
-      const other = await readBranch(nodes, thread, { runId }).catch(fallback(undefined, "run_deleted"));
-      if (!other) continue;
-      for (const id of other.runIds) seen.add(id);
-      yield other;
-    }
-    if (!nextCursor) return;
-    before = `&before=${encodeURIComponent(nextCursor)}`;
-  }
 }
 
 /**

@@ -45,6 +45,19 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
   return tenant.received({ runId, threadId });
 }
 
+/**
+ * askAsAllowed is `ask` for a page. If its ticket has another `onBusy`, that value applies.
+ * @param {Client} log
+ * @param {object} input
+ * @param {import("../types.js").AskOptions} options
+ */
+export function askAsAllowed(log, input, options) {
+  return log.ask(input, options).catch((error) => {
+    if (hasCode(error, "forbidden") && error.problem?.member === "onBusy") return log.ask(input, { ...options, onBusy: undefined });
+    throw error;
+  });
+}
+
 /** keyOf returns the idempotency key of a request. `null` means absent. @param {any} key */
 function keyOf(key) {
   if (key === "") warnOnce("the key of ask is empty, so a repeated call creates another run");

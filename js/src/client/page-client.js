@@ -1,8 +1,8 @@
 import { checkFixed } from "../cluster/access.js";
 import { changes, sync } from "../cluster/changes.js";
+import { connectBranch, connectThread } from "../cluster/connect.js";
 import { copiesOf } from "../cluster/copies.js";
 import { filterQuery } from "../cluster/filter.js";
-import { checkEvents } from "../cluster/foreign.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { Level, changesLevel, endingsLevel, jobsLevel, lifetimesLevel, retriesLevel } from "../cluster/level.js";
 import { list } from "../cluster/lists.js";
@@ -16,6 +16,7 @@ import { warnOfEmptied } from "../values.js";
 import { agentOf } from "./agents.js";
 import { ask } from "./ask.js";
 import { resultOf } from "./result.js";
+import { submit } from "./submit.js";
 /** @import { AskOptions, Client, Hit, Named, Options, ScheduleOptions } from "../types.js" */
 
 /** PageClient creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
@@ -127,23 +128,19 @@ export class PageClient {
     }
   }
 
-  /**
-   * @param {{ threadId: string, messages?: unknown }} input
-   * @param {{ signal?: AbortSignal | null }} [options]
-   * @returns {Promise<Response>}
-   */
+  /** @type {Client["connect"]} */
   async connect(input, options) {
-    const { signal } = checkOptions("connect", options);
-    const messages = Array.isArray(input.messages) ? input.messages.map((message) => ({ id: message?.id })) : input.messages; // a node reads only ids
-    const sent = { ...input, messages, threadId: this._tenant.inCluster(input.threadId) }, copies = copiesOf(this._nodes);
-    return this._nodes.send(threadPath(sent.threadId, `/connect?consistency=linearizable${copies.query}`), {
-      method: "POST", headers: { Accept: "text/event-stream" }, body: JSON.stringify(sent), signal: signal ?? undefined, web: true,
-    }, async (response, attempt) => {
-      await checkEvents(response);
-      attempt.keep();
-      const web = /** @type {Response} */ (response);
-      return web.body ? new Response(web.body.pipeThrough(copies.completing(sent.threadId, signal ?? undefined)), web) : web;
-    });
+    const { scope, signal } = checkOptions("connect", options);
+    if (scope && scope !== "thread" && scope !== "branch") throw wrong("scope", '"thread" or "branch"', scope);
+    const connect = scope === "branch" ? connectBranch : connectThread;
+    return connect(this._nodes, { ...input, threadId: this._tenant.inCluster(input.threadId) }, signal ?? undefined);
+  }
+
+  /** @type {Client["submit"]} */
+  async submit(input, options) {
+    checkName("the threadId of submit", checkOptions("submit", options).threadId ?? null);
+    if (!Array.isArray(input?.messages)) throw wrong("messages", "the list of the page", input?.messages);
+    return submit(this.#client, input, options);
   }
 
   /** @type {Client["run"]} */

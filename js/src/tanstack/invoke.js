@@ -41,7 +41,7 @@ export async function invoke(run, chat, given) {
   const input = run.input ?? (history.interrupts.length > 0 && (await /** @type {any} */ (run)[stepsMember].input())); // `record` gives none
   const { resume: answers, parentRunId } = { ...input, ...options };
   const isOpen = (/** @type {string} */ id) => !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
-  const resume = answers?.filter((/** @type {any} */ { interruptId }) => isOpen(interruptId));
+  const resume = answers?.filter((/** @type {any} */ answer) => isOpen(answer.interruptId) && (options.messages || !closesOtherBranch(history, answer)));
   // Without an answer, `chat` would ask the newest interrupt again, and so replace the one that an approver sees.
   if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId)) return "";
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
@@ -72,6 +72,13 @@ function passedOver({ messages, interrupts }) {
   for (const { toolCallId } of messages) open.delete(toolCallId);
   return interrupts.filter(({ status, interrupt }) => status === "cancelled" && open.delete(interrupt.toolCallId));
 }
+
+/**
+ * closesOtherBranch reports whether an answer cancels the interrupt of a turn that the user has replaced. `chat` would reject it.
+ * @param {History} history
+ * @param {Json} answer
+ */
+const closesOtherBranch = ({ interrupts }, { interruptId, status }) => status === "cancelled" && !interrupts.some((asked) => asked.interruptId === interruptId);
 
 /**
  * isSettled reports whether the call of an approval has its result. An earlier run has then acted on an earlier answer.

@@ -1,0 +1,105 @@
+// `submit` with a ticket, several tabs and repeated requests. conformance/apps compares it with the real libraries.
+import assert from "node:assert/strict";
+import { after, before, it } from "node:test";
+import { chat } from "@tanstack/ai";
+import { runlog } from "@runlog/client";
+import { invoke } from "@runlog/client/tanstack";
+import { startCluster } from "../../js/tests/stage.js";
+import { scripted, toolOf } from "./tanstack-agent.js";
+
+/** @type {import("../../js/tests/stage.js").Cluster} */
+let cluster;
+let key = "";
+before(async () => {
+  cluster = await startCluster({ secure: true, single: true });
+  key = cluster.key("--tenant", "shop", "--may", "read,write,create");
+});
+after(() => cluster.stop());
+
+const client = (/** @type {string} */ access) => runlog(cluster.urls, { access, tenant: "shop", fetch: cluster.fetch });
+const said = (/** @type {string} */ id, content = id) => ({ id, role: "user", content });
+
+/** @param {import("node:test").TestContext} t @param {object} [runs] of the ticket */
+async function start(t, runs) {
+  const threadId = crypto.randomUUID(), host = client(key), page = client(await host.ticket([{ may: ["read", "create"], thread: threadId, runs }]));
+  const tools = [toolOf("pay", () => "paid", { needsApproval: true }), toolOf("mail", () => "sent")];
+  t.after(() => host.close());
+  /** @type {(messages: any[], options?: object) => Promise<string>} */
+  const submit = async (messages, options) => (await page.submit({ messages }, { threadId, ...options })).runId;
+  /** answered returns what a tab has after a run. @param {string} shownRunId */
+  async function answered(shownRunId) {
+    for await (const { event } of page.tail(shownRunId)) assert.notEqual(event.type, "RUN_ERROR", event.message);
+    const { messages } = await page.history(threadId);
+    return { shownRunId, messages, asked: messages.filter(({ role }) => role === "user").map(({ content }) => content).join() };
+  }
+  return {
+    page, threadId, submit, answered,
+    serve: () => void host.serve((run) => invoke(run, chat, { adapter: scripted(), tools }), { prefix: threadId }),
+    /** @param {any[]} messages @param {string} [shownRunId] */
+    say: async (messages, shownRunId) => answered(await submit(messages, { shownRunId })),
+  };
+}
+
+it("a stale tab adds its new messages, and replaces only what its user has edited", async (t) => {
+  const { serve, say } = await start(t);
+  serve();
+  const a = await say([said("a")]), b = await say([...a.messages, said("b")], a.shownRunId);
+  assert.equal((await say([...a.messages, said("c")], a.shownRunId)).asked, "a,b,c");
+  assert.equal((await say([said("d")])).asked, "a,b,c,d");
+  assert.equal((await say([said("d")])).asked, "a,b,c,d");
+  assert.equal((await say([...a.messages, said("e")], b.shownRunId)).asked, "a,e");
+  assert.equal((await say([...b.messages, said("f")], b.shownRunId)).asked, "a,e,f");
+});
+
+it("a repeated request starts no second run, and cancels nothing", async (t) => {
+  const { page, threadId, serve, submit, answered } = await start(t);
+  const requests = [() => submit([said("a")], { key: "1" }), () => submit([said("a", "A")], { key: "2" }), () => submit([said("a", "A"), said("b")], { key: "3" })];
+  const runIds = [];
+  for (const request of requests) runIds.push(await request());
+  for (const [i, request] of requests.entries()) assert.equal(await request(), runIds[i]);
+  serve();
+  assert.equal((await answered(runIds[2])).asked, "A,b");
+  for (const [i, request] of requests.entries()) assert.equal(await request(), runIds[i]);
+  assert.deepEqual((await page.thread(threadId)).runs.map(({ status }) => status), ["completed", "completed", "cancelled"]);
+});
+
+it("an edit replaces a queued message", async (t) => {
+  const { serve, submit, answered } = await start(t);
+  await submit([said("a")]);
+  await submit([said("a"), said("b", "900")]);
+  const runId = await submit([said("a"), said("b", "90")]);
+  serve();
+  assert.equal((await answered(runId)).asked, "a,90");
+});
+
+it("an edit replaces a running message and the queued ones after it", async (t) => {
+  const { serve, submit, answered } = await start(t);
+  await submit([said("a", "900")]);
+  await submit([said("a", "900"), said("b")]);
+  const runId = await submit([said("a", "90")]);
+  serve();
+  assert.equal((await answered(runId)).asked, "90");
+});
+
+it("an edit cancels the approval that it replaces, also if the ticket sets onBusy", async (t) => {
+  const { page, threadId, serve, say } = await start(t, { onBusy: "enqueue" });
+  serve();
+  await say([said("a", "#pay 900")]);
+  const { asked, messages } = await say([said("a", "nothing")]);
+  assert.deepEqual([asked, messages.at(-1)?.role], ["nothing", "assistant"]);
+  assert.deepEqual((await page.thread(threadId)).interrupts.map(({ status }) => status), ["cancelled"]);
+});
+
+it("an edit whose request has failed counts with the next message", async (t) => {
+  const { serve, say } = await start(t);
+  serve();
+  await say([said("a", "900")]);
+  assert.equal((await say([said("a", "90"), { id: "error", role: "assistant" }, said("b")])).asked, "90,b");
+});
+
+it("an answer that the tab has missed stays if it has called a tool", async (t) => {
+  const { serve, say } = await start(t);
+  serve();
+  const first = await say([said("a", "#mail")]), { messages } = await say([said("a", "#mail"), said("b")], first.shownRunId);
+  assert.deepEqual(messages.slice(0, first.messages.length), first.messages);
+});

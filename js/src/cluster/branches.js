@@ -1,0 +1,93 @@
+// The branches of a thread, and where a new one begins. All ids are those of the cluster.
+import { fallback } from "../error.js";
+import { readBranch } from "./history.js";
+import { threadPath } from "./nodes.js";
+/** @import { Branch, Nodes, Thread } from "../types.js" */
+
+/** @typedef {{ parentRunId: string } | { newBranch: true }} Place */
+
+/** placeAfter returns the place of a run that continues a branch. @type {(branch: Branch) => Place} */
+export const placeAfter = ({ runIds }) => ({ parentRunId: runIds[runIds.length - 1] });
+
+/**
+ * otherBranches yields the branches that edits have left behind, the newest first.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {Branch} branch
+ */
+export async function* otherBranches(nodes, thread, branch) {
+  const seen = new Set(branch.runIds);
+  for (let before = ""; ; ) {
+    const { runs, nextCursor } = await nodes.json(threadPath(thread.threadId, `?messages=false&consistency=linearizable&limit=1000${before}`));
+    for (const { runId, skipped, wait } of runs) {
+      if (seen.has(runId) || skipped || wait?.for === "thread") continue;
+      const other = await readBranch(nodes, thread, { runId }).catch(fallback(undefined, "run_deleted"));
+      if (!other) continue;
+      for (const id of other.runIds) seen.add(id);
+      yield other;
+    }
+    if (!nextCursor) return;
+    before = `&before=${encodeURIComponent(nextCursor)}`;
+  }
+}
+
+/**
+ * findBranch returns the newest branch that passes a test.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {Branch} newest
+ * @param {(branch: Branch) => boolean} test
+ */
+export async function findBranch(nodes, thread, newest, test) {
+  if (test(newest)) return newest;
+  for await (const other of otherBranches(nodes, thread, newest)) {
+    if (test(other)) return other;
+  }
+  return undefined;
+}
+
+/**
+ * placeFor returns where a run begins that keeps only the first messages of a branch, and which of them its input must repeat.
+ * It reads the older turns only if the new branch must copy some, such as those of an imported chat.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {Branch} branch
+ * @param {any[]} kept
+ */
+export async function placeFor(nodes, thread, branch, kept) {
+  const { runIds, nextCursor, messagesOmitted } = branch;
+  const found = await lastRunWithin(nodes, thread, branch, kept, nextCursor);
+  if (!nextCursor || found.older === messagesOmitted) return found;
+  const { messages } = await readBranch(nodes, thread, { runId: runIds.at(-1) });
+  return lastRunWithin(nodes, thread, branch, [...messages.slice(0, messagesOmitted), ...kept]);
+}
+
+/**
+ * lastRunWithin finds the newest run whose history has only these messages. Usually it is the last but one.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {Branch} branch
+ * @param {any[]} kept
+ * @param {string} [from] the cursor at which they begin. `older` counts the run's messages before it
+ */
+async function lastRunWithin(nodes, thread, branch, kept, from) {
+  const { runIds, messages: all } = branch;
+  // After a purge, a branch can begin with results whose calls are gone. A copy without them would lose the run's summary.
+  const orphans = all.slice(0, Math.max(0, all.indexOf(kept[0]))).filter(({ role }) => role === "tool");
+  const texts = new Set([...orphans, ...kept].map((message) => JSON.stringify(message)));
+  /** @type {{ place: Place, lacking: any[], older?: number }} */
+  let found = { place: { newBranch: true }, lacking: kept };
+  for (let low = 0, high = runIds.length - 2, i = high; low <= high; i = (low + high) >> 1) {
+    const { messages, nextCursor, messagesOmitted } = await readBranch(nodes, thread, { runId: runIds[i], page: from ? { turns: 1, from } : undefined });
+    if (nextCursor !== from) {
+      low = i + 1; // the run has ended before that place
+    } else if (messages.every((message) => texts.has(JSON.stringify(message)))) {
+      const ids = new Set(messages.map(({ id }) => id));
+      found = { place: { parentRunId: runIds[i] }, lacking: kept.filter(({ id }) => !ids.has(id)), older: messagesOmitted };
+      low = i + 1;
+    } else {
+      high = i - 1;
+    }
+  }
+  return found;
+}
