@@ -18,8 +18,8 @@ test("the chat of the manual has a queue and an approval", async (t) => {
   t.after(() => server.close());
   const browser = await chromium.launch(launchOptions);
   t.after(() => browser.close());
-  const page = await browser.newPage(small), errors = [];
-  page.setDefaultTimeout(120_000);
+  const context = await browser.newContext(small), page = await context.newPage(), errors = [];
+  context.setDefaultTimeout(120_000);
   page.on("pageerror", (error) => errors.push(error));
   await page.goto(`http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`);
   const shows = (text) => page.getByText(text).waitFor();
@@ -41,5 +41,19 @@ test("the chat of the manual has a queue and an approval", async (t) => {
 
   const lines = (await page.locator("#chat p").allTextContents()).map((line) => line.replace(/\{"receipt":.*/, "receipt").trim());
   assert.deepEqual(lines, ["user: hello", "assistant: You said hello. Ask me for a refund.", "user: my refund", "assistant:", "tool: receipt", "assistant: I have paid."]);
+
+  // Six streams would use all connections that a browser has to a node.
+  const setHidden = (tab, value) => tab.evaluate(`Object.defineProperty(document, "hidden", { value: ${value}, configurable: true }).dispatchEvent(new Event("visibilitychange"))`);
+  let newest = page;
+  while (context.pages().length < 6) {
+    await setHidden(newest, true);
+    newest = await context.newPage();
+    await Promise.all([newest.waitForRequest(/\/events/), newest.goto(page.url())]);
+  }
+  await newest.fill("#text", "sixth");
+  await newest.press("#text", "Enter");
+  await newest.getByText("user: sixth").waitFor();
+  await setHidden(page, false);
+  await shows("You said sixth.");
   assert.deepEqual(errors, []);
 });
