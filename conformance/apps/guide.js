@@ -6,13 +6,22 @@ import { dirname, join } from "node:path";
 const guide = readFileSync(join(import.meta.dirname, "../../docs/howto/your-app.md"), "utf8");
 
 /**
- * followGuide copies a plain app, and makes the changes of a section. The first line of each block names its file.
+ * followGuide copies a plain app, and makes the changes of a section.
  * @param {string} heading
  * @param {string} app a folder beside this file
  * @param {string} dir
  */
 export function followGuide(heading, app, dir) {
   cpSync(join(import.meta.dirname, app), dir, { recursive: true });
+  applySection(heading, dir);
+}
+
+/**
+ * applySection makes the changes of a section in an app. The first line of each block names its file.
+ * @param {string} heading
+ * @param {string} dir
+ */
+export function applySection(heading, dir) {
   const section = guide.split("\n## ").find((text) => text.startsWith(heading)) ?? "";
   for (const [, language, name, code] of section.matchAll(/^```(\w+)\n\S+ (\S+)\n(.*?)^```/gms)) {
     const file = join(dir, name);

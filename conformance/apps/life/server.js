@@ -15,7 +15,7 @@ import { directFetch } from "../../../js/src/testing/direct-fetch.js";
  * @property {string} app the folder with the guide's code
  * @property {string} node
  * @property {import("./databases.js").Database} db
- * @property {import("./assistant.js").Assistant} assistant
+ * @property {Partial<Record<"strictModel" | "lenientModel" | "tools" | "summarize" | "prepareStep", unknown>>} assistant
  * @property {import("./gate.js").Gate} saves a save waits here between reading and writing
  */
 

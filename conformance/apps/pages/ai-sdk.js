@@ -1,0 +1,91 @@
+// The AI SDK's Chat, with the routes of your-app.md or the transport of ai-sdk.md.
+import { join } from "node:path";
+import { Chat } from "@ai-sdk/react";
+import { DefaultChatTransport, convertToModelMessages, stepCountIs, streamText } from "ai";
+import { chatTransport, invoke, toUIMessages } from "../../../js/ai-sdk.js";
+import { runlog } from "../../../js/page.js";
+import { Gate } from "../life/gate.js";
+import { Server } from "../life/server.js";
+import { before, userMessages } from "./lists.js";
+/** @import { Stage, Start, Tab } from "./types.js" */
+
+/**
+ * @typedef {Object} Routes
+ * @property {typeof fetch} fetch
+ * @property {(saved: any[]) => Promise<any[]>} load
+ * @property {() => Promise<unknown>} [stop]
+ * @property {() => unknown} [close]
+ */
+
+const settingsOf = (/** @type {Stage} */ { model }) => ({ ...model.forAiSdk(), stopWhen: stepCountIs(5), onError() {} });
+
+/** plainRoutes gives the model the posted list, as the starters of the libraries do. @type {(stage: Stage) => Routes} */
+const plainRoutes = (stage) => ({
+  load: async (saved) => saved,
+  async fetch(_, { body, signal } = {}) {
+    if (!body) return new Response(null, { status: 204 });
+    const messages = await convertToModelMessages(JSON.parse(String(body)).messages);
+    return streamText({ ...settingsOf(stage), messages, abortSignal: signal ?? undefined }).toUIMessageStreamResponse({ generateMessageId: () => crypto.randomUUID() });
+  },
+});
+
+/** @type {(stage: Stage, option: "fromTable" | "fromPage") => Promise<Routes>} */
+export async function startRoutes(stage, option) {
+  const { id, log, node, db, dir } = stage;
+  if (!log) return plainRoutes(stage);
+  const { model: strictModel, tools } = stage.model.forAiSdk();
+  const server = new Server({ id, node, db, app: join(dir, option), assistant: { strictModel, tools }, saves: new Gate() });
+  await server.start();
+  return {
+    fetch: (_, init) => server.fetch(init),
+    load: async () => (option === "fromTable" ? server.rows() : toUIMessages(await log.history(id))),
+    stop: () => server.fetch({ method: "DELETE" }),
+    close: () => server.signal("SIGTERM"),
+  };
+}
+
+/** @type {(chat: Chat<any>) => Tab} */
+const tabOf = (chat) => ({
+  messages: () => chat.messages,
+  setMessages: (messages) => void (chat.messages = messages),
+  isBusy: () => chat.status === "submitted" || chat.status === "streaming",
+  send: (text) => chat.sendMessage({ text }),
+  regenerate: () => chat.regenerate(),
+  edit(index, text, keepsId) {
+    if (keepsId) return chat.sendMessage({ text, messageId: userMessages(chat.messages)[index].id });
+    chat.messages = before(chat.messages, index);
+    return chat.sendMessage({ text });
+  },
+  stop: () => chat.stop(),
+  close: () => chat.stop(),
+});
+
+/** @type {(option: "fromTable" | "fromPage") => Start} */
+export const withRoutes = (option) => async (stage) => {
+  const { fetch, load, stop, close } = await startRoutes(stage, option);
+  return {
+    close,
+    async open(saved) {
+      const chat = new Chat({ id: stage.id, messages: await load(saved), transport: new DefaultChatTransport({ fetch }) });
+      const tab = tabOf(chat);
+      let isResuming = true;
+      void chat.resumeStream().finally(() => (isResuming = false));
+      return { ...tab, isBusy: () => isResuming || tab.isBusy(), stop: stop ?? tab.stop };
+    },
+  };
+};
+
+/** @type {Start} */
+export async function withTransport(stage) {
+  const { id, log, node } = stage;
+  if (!log) return withRoutes("fromPage")(stage);
+  void log.serve((run) => invoke(run, streamText, settingsOf(stage)), { prefix: id });
+  return {
+    async open() {
+      const transport = chatTransport(runlog(node)), chat = new Chat({ id, transport }), loaded = Promise.withResolvers();
+      const unwatch = transport.watch(chat, { onQueue: loaded.resolve });
+      await loaded.promise;
+      return { ...tabOf(chat), close: () => (unwatch(), chat.stop()) };
+    },
+  };
+}
