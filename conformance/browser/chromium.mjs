@@ -16,3 +16,7 @@ export const launchOptions = {
 
 /** The options of a session that has little to draw. Without a GPU, each frame takes CPU time. */
 export const small = /** @type {const} */ ({ viewport: { width: 600, height: 500 }, reducedMotion: "reduce" });
+
+// setHidden tells a page that its tab is hidden or shown. Without a screen, all tabs count as shown.
+/** @type {(tab: { evaluate(script: string): Promise<unknown> }, value: boolean) => Promise<unknown>} */
+export const setHidden = (tab, value) => tab.evaluate(`Object.defineProperty(document, "hidden", { value: ${value}, configurable: true }).dispatchEvent(new Event("visibilitychange"))`);

@@ -6,7 +6,7 @@ import { after, afterEach, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { freePorts, startCluster, until } from "../../js/tests/stage.js";
-import { launchOptions, small } from "./chromium.mjs";
+import { launchOptions, setHidden, small } from "./chromium.mjs";
 import { newPace } from "./pace.mjs";
 
 let cluster, secure, browser;
@@ -178,6 +178,16 @@ function scenes(example) {
       await tab.reload();
       await shows(tab, ["Count to 100", whole("Count to 100", 100)]);
       assert.equal(created, 1);
+    });
+
+    if (example === "chat-page") test("a hidden tab frees its connection, and catches up when it is shown", async () => {
+      const tab = await open(server, "hidden");
+      await send(tab, "hello");
+      await shows(tab, ["hello", whole("hello")]);
+      await Promise.all([tab.waitForEvent("requestfailed", (request) => request.url().includes("/events")), setHidden(tab, true)]);
+      await send(tab, "again");
+      await setHidden(tab, false);
+      await shows(tab, ["hello", whole("hello"), "again", whole("again")]);
     });
 
     test("stop", async () => {

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { chromium } from "playwright-core";
 import { firstBlock, repository } from "../../js/tests/manual.js";
 import { kill, startCluster } from "../../js/tests/stage.js";
-import { launchOptions, small } from "./chromium.mjs";
+import { launchOptions, setHidden, small } from "./chromium.mjs";
 
 test("the chat of the manual has a queue and an approval", async (t) => {
   const cluster = await startCluster({ single: true });
@@ -43,7 +43,6 @@ test("the chat of the manual has a queue and an approval", async (t) => {
   assert.deepEqual(lines, ["user: hello", "assistant: You said hello. Ask me for a refund.", "user: my refund", "assistant:", "tool: receipt", "assistant: I have paid."]);
 
   // Six streams would use all connections that a browser has to a node.
-  const setHidden = (tab, value) => tab.evaluate(`Object.defineProperty(document, "hidden", { value: ${value}, configurable: true }).dispatchEvent(new Event("visibilitychange"))`);
   let newest = page;
   while (context.pages().length < 6) {
     await setHidden(newest, true);

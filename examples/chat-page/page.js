@@ -110,9 +110,20 @@ function ended() {
   refresh();
 }
 
-/** follow shows the events after a cursor. The browser reconnects by itself, until the ticket has expired. */
+/**
+ * follow shows the events after a cursor. The browser reconnects by itself, until the ticket has expired. A hidden tab has no
+ * stream, because all tabs share six connections with HTTP/1.1.
+ */
 function follow(cursor) {
+  if (document.hidden) {
+    document.onvisibilitychange = () => follow(cursor);
+    return;
+  }
   const source = new EventSource(`${thread}/events?after=${cursor}&ticket=${ticket}`);
+  document.onvisibilitychange = () => {
+    source.close();
+    follow(cursor);
+  };
   source.onmessage = ({ data, lastEventId }) => {
     cursor = lastEventId;
     const event = JSON.parse(data);
@@ -120,6 +131,7 @@ function follow(cursor) {
   };
   source.onerror = async () => {
     if (source.readyState !== EventSource.CLOSED) return;
+    document.onvisibilitychange = null;
     await ask(`${thread}?messages=false`).catch(() => {}); // gets a new ticket if necessary
     setTimeout(follow, 1000, cursor);
   };
