@@ -46,7 +46,9 @@ export class ThreadAgent extends HttpAgent {
       url: "",
       fetch: async (url, init) => {
         const { signal } = this.abortController;
-        await this.turnOf((await asked).runId, signal);
+        const { runId } = await asked;
+        this.shownRunId = runId; // the page has its message, even if the user stops before the first event
+        await this.turnOf(runId, signal);
         return this.fetch(url, { ...init, signal });
       },
     });

@@ -110,6 +110,17 @@ test("an edit replaces a turn with its question, also in a tab that has the old 
   for (const agent of [first, stale]) assert.deepEqual([shown(agent), agent.pendingInterrupts], ["soup|re:soup", []]);
 });
 
+test("an edit with a new id replaces a message that was stopped before its first event", async (t) => {
+  const page = tab("early"), { fetch } = page;
+  page.fetch = (url, init) => (page.abortRun(), fetch(url, init));
+  await ask(page, "900");
+  page.fetch = fetch;
+  page.setMessages([]);
+  serve(t, "early");
+  await ask(page, "90");
+  assert.equal(shown(page), "90|re:90");
+});
+
 test("a tab gets the open question of an earlier run", async (t) => {
   const { host } = serve(t, "earlier");
   const [first, second] = [tab("earlier"), tab("earlier")];
