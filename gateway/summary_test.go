@@ -101,3 +101,15 @@ func TestOnlyRunsFromLevel14AreWeighed(t *testing.T) {
 	create("newer")
 	check("newer", true)
 }
+
+func TestTheNoteAfterASummaryHasTheFieldsOfItsModel(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.append("a", questionIn("u1", `"Q"`), strings.Replace(ownAnswer("a-1-1", "OWN"), `"reasoning"`, `"reasoning_content"`, 1), finished())
+	h.append("b", questionIn("u2", `"Q"`), summaryBefore("u2"))
+	for model, want := range map[string]string{"m": `"Understood.","reasoning_content":""}`, "other": `"Understood."}`} {
+		if got := string(h.get(promptPath + "b&summarized=true&at=2&model=" + model).body); !strings.Contains(got, want) || strings.Contains(got, "OWN") {
+			t.Errorf("%s gets %s", model, got)
+		}
+	}
+}

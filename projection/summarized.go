@@ -17,6 +17,9 @@ type ShortConversation struct {
 	// Older has the ids of the messages that were written before the summary. Their signed thinking is left out, because its
 	// signature covers messages that the model no longer gets.
 	Older map[string]bool
+	// LastAnswer is the id of the assistant's last message before the summary's event, also if the summary covers it. Only
+	// [SummarizedBranch] sets it.
+	LastAnswer string
 
 	whole   *transcriptFold
 	weighed bool        // see [SummarizedBranch]
@@ -53,7 +56,7 @@ func withSummary(short ShortConversation) ShortConversation {
 	}
 	instructions, rest := t.summary.survivors(all[:cut], t.summary.abandoned(all[:at]))
 	if short.weighed {
-		rest = wholeAnswers(all[:cut], rest)
+		rest, short.LastAnswer = wholeAnswers(all[:cut], rest), lastAnswer(all[:at])
 	}
 	rest = slices.DeleteFunc(append(rest, all[cut:at]...), short.leavesOut)
 	for _, m := range rest {
@@ -69,6 +72,15 @@ func withSummary(short ShortConversation) ShortConversation {
 	}
 	short.Transcript = view
 	return short
+}
+
+func lastAnswer(msgs []*message) (id string) {
+	for _, m := range slices.Backward(msgs) {
+		if m.role == roleAssistant {
+			return decoded(m.id)
+		}
+	}
+	return ""
 }
 
 // keepsReasoningMark in the metadata of the summary tells an adapter that the answers after it have lost only signed thinking.

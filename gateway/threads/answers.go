@@ -38,6 +38,9 @@ func (s *answerSearch) in(ctx context.Context, read *promptRead) ([]export.Answe
 	if !read.packing.Weighed {
 		ids = slices.DeleteFunc(ids, isOlder)
 	}
+	if read.lastAnswer != "" && s.query.format == export.FormatOpenAI { // it shows which fields the note after a summary needs
+		ids = append(ids, export.AnswerIDsOf(read.lastAnswer))
+	}
 	for _, ofMessage := range ids {
 		for _, id := range ofMessage {
 			if s.wanted[id] = true; isOlder(ofMessage) {
@@ -55,7 +58,10 @@ func (s *answerSearch) in(ctx context.Context, read *promptRead) ([]export.Answe
 	}
 	s.bytes.Store(int64(read.bytes))
 	answers, err := s.inRuns(ctx, runs)
-	return slices.DeleteFunc(answers, func(a export.Answer) bool { return older[a.MessageID] && a.HasSignedThinking() }), err
+	return slices.DeleteFunc(answers, func(a export.Answer) bool {
+		isOnlyCached := read.packing.Weighed && !s.wanted[a.MessageID]
+		return isOnlyCached || older[a.MessageID] && a.HasSignedThinking()
+	}), err
 }
 
 // inRuns returns the answers of runs whose step records the caller may read.

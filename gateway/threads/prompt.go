@@ -144,11 +144,12 @@ func (q *promptQuery) answer(ctx context.Context, runs Records, cache answerCach
 // promptRead has the messages for a prompt, before their conversion.
 type promptRead struct {
 	projection.Rehydration
-	runs    []projection.ThreadRun // of the branch. The head is the last
-	bytes   int                    // of the transcript
-	older   map[string]bool        // see [projection.ShortConversation]
-	packing projection.Packing
-	later   projection.Fold // see [projection.ForPrompt]
+	runs       []projection.ThreadRun // of the branch. The head is the last
+	bytes      int                    // of the transcript
+	older      map[string]bool        // see [projection.ShortConversation]
+	lastAnswer string                 // the same
+	packing    projection.Packing
+	later      projection.Fold // see [projection.ForPrompt]
 }
 
 func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, err error) {
@@ -187,7 +188,8 @@ func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *pr
 	defer release()
 	short := q.summary.Of(branch, read.packing.Weighed)
 	read.Rehydration = read.packing.ForPromptWith(short.Transcript, read.later, answers)
-	read.runs, read.bytes, read.older = slices.Clone(branch.Runs), short.Transcript.Size(), short.Older
+	read.runs, read.bytes = slices.Clone(branch.Runs), short.Transcript.Size()
+	read.older, read.lastAnswer = short.Older, short.LastAnswer
 	return nil
 }
 

@@ -56,12 +56,12 @@ func chatAnswer(t turn) json.RawMessage {
 	return with(t.own.pieces[0], "tool_calls", array(calls...))
 }
 
-// addEmptyReasoning gives the first message of the assistant the field reasoning_content, if a later one has it. DeepSeek can
-// require it in all of them.
-func addEmptyReasoning(messages []json.RawMessage) {
-	isAnswer := func(m json.RawMessage) bool { return roleOf(m) == "assistant" }
-	reasons := func(m json.RawMessage) bool { return isAnswer(m) && body(m, "reasoning_content") != nil }
-	if at := slices.IndexFunc(messages, isAnswer); slices.IndexFunc(messages, reasons) > at {
+// addEmptyReasoning gives the first message of the assistant the field reasoning_content, if an answer of the model has it.
+// DeepSeek can require it in all such messages.
+func addEmptyReasoning(messages []json.RawMessage, answers []Answer) {
+	hasField := func(m json.RawMessage) bool { return body(m, "reasoning_content") != nil }
+	at := slices.IndexFunc(messages, func(m json.RawMessage) bool { return roleOf(m) == "assistant" })
+	if at >= 0 && !hasField(messages[at]) && slices.ContainsFunc(answers, func(a Answer) bool { return slices.ContainsFunc(a.pieces, hasField) }) {
 		messages[at] = withText(messages[at], "reasoning_content", "")
 	}
 }

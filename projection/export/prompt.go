@@ -103,7 +103,7 @@ func Convert(messages []json.RawMessage, format Format, o Options) (p Prompt) {
 	}
 	p.System, p.Messages = f.write(turns, o.Alternate)
 	if o.AfterSummary && format == FormatOpenAI {
-		addEmptyReasoning(p.Messages)
+		addEmptyReasoning(p.Messages, o.Answers)
 	}
 	return p
 }

@@ -95,6 +95,10 @@ export const providers = {
   },
 };
 
+/** The items that OpenAI has stored, by id. The AI SDK sends only references to them. */
+const stored = new Map();
+const resolved = (item) => (item.type === "item_reference" ? stored.get(item.id) : item);
+
 /** Model answers the requests of one turn. */
 export class Model {
   /** The digest of each request. */
@@ -114,7 +118,7 @@ export class Model {
 
   fetch = async (_, { body }) => {
     const prompt = JSON.parse(body)[this.#provider.list], step = this.requests.push(digest(prompt)) - 1;
-    this.fill = Math.max(this.fill, fillOf(prompt));
+    this.fill = Math.max(this.fill, fillOf(prompt.map(resolved)));
     try {
       assert.ok(this.fill <= 1, "the prompt is too long");
       this.#provider.check(prompt);
@@ -124,6 +128,8 @@ export class Model {
     const { results, thinks, says, searches } = this.turn, id = `${this.#number}x${step}`, calls = step < results.length;
     const words = (chars) => `${id.padEnd(calls ? 100 : chars, " word")}.`;
     this.call = calls ? { id: `call_${id}`, result: results[step] } : undefined;
-    return Response.json(this.#provider.answer({ id, thought: words(thinks), text: words(says), calls, searches: searches && !calls }, prompt));
+    const answer = this.#provider.answer({ id, thought: words(thinks), text: words(says), calls, searches: searches && !calls }, prompt);
+    for (const item of answer.output ?? []) stored.set(item.id, item);
+    return Response.json(answer);
   };
 }

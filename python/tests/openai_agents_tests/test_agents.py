@@ -193,3 +193,22 @@ async def test_a_handoff_outlasts_a_summary(stage: Stage) -> None:
     await stage.turn(chat, "!transfer_to_billing")
     assert await stage.served(chat, summarize=runlog.Summarize(1, lambda messages, step: "GIST")) == "billing"
     assert [item["content"].split()[-1] for item in requests()[-1]["input"]] == ["GIST", "Understood.", "Hello"]
+
+
+async def test_a_kept_turn_keeps_its_reasoning_and_its_screenshot(stage: Stage) -> None:
+    @function_tool
+    def shot() -> ToolOutputImage:
+        return ToolOutputImage(image_url="data:image/png;base64," + "A" * 100_000)
+
+    async def chat(run: runlog.Run) -> None:
+        await invoke(run, assistant().clone(tools=[shot]))
+
+    await stage.turn(chat, "long " * 10_000)
+    await stage.turn(chat, "!shot")
+    before = requests()[-1]["input"]
+    kept = before[[item.get("content") for item in before].index("!shot") :]
+    await stage.served(chat, summarize=runlog.Summarize(40_000, lambda messages, step: "GIST"))
+    summary, _, *rest = requests()[-1]["input"]
+    assert summary["content"].endswith("GIST")
+    assert {"reasoning", "function_call_output"} <= {item.get("type") for item in kept}
+    assert rest[: len(kept)] == kept
