@@ -20,22 +20,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/release"
 	"github.com/runlog/runlog/internal/test/tier"
 )
-
-// releases has the commits with which every later version stays compatible, the oldest first.
-var releases = []struct {
-	commit string
-	level  event.Level
-}{
-	{"2afd720", event.LevelRetention},
-	{"9ba5a33", event.LevelAccess},
-	{"06136c83", event.LevelArchive},
-	{"05d2caab", event.LevelRetries},
-	{"e089cd4c", event.LevelJobs},
-	{"56c10766", event.LevelChanges},
-	{"e8ab2fd2", event.LevelLifetimes},
-}
 
 var seedsToRecord = flag.String("record", "", "seeds such as 1,2,3, whose logs TestReleasesAgree adds to testdata/recorded")
 
@@ -49,26 +36,27 @@ func TestReleasesAgree(t *testing.T) {
 			seeds = append(seeds, must(strconv.ParseUint(seed, 10, 64)))
 		}
 	}
-	for _, release := range releases {
-		t.Run(release.commit, func(t *testing.T) {
+	for _, released := range release.Levels(t) {
+		commit := release.Commit(t, released)
+		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
-			recorder, kept := buildRecorder(t, release.commit), new(bytes.Buffer)
+			recorder, kept := buildRecorder(t, commit), new(bytes.Buffer)
 			for _, seed := range seeds {
 				t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-					if recording := agree(t, recorder, drawLog(t, seed, release.level)); *seedsToRecord != "" {
+					if recording := agree(t, recorder, drawLog(t, seed, released)); *seedsToRecord != "" {
 						kept.Write(recording)
 					}
 				})
 			}
 			for _, s := range situations(t) {
 				for level := range s.outcomes() {
-					if level <= release.level {
+					if level <= released {
 						t.Run(fmt.Sprint(s.name, "/level=", level), func(t *testing.T) { agree(t, recorder, s.log(level)) })
 					}
 				}
 			}
 			if kept.Len() > 0 && !t.Failed() {
-				addRecording(t, release.commit, kept.Bytes())
+				addRecording(t, commit, kept.Bytes())
 			}
 		})
 	}
@@ -102,8 +90,7 @@ func agree(t *testing.T, recorder string, log []*raft.Log) []byte {
 
 // buildRecorder builds internal/test/recorder with the packages of a commit, and returns its path.
 func buildRecorder(t *testing.T, commit string) string {
-	dir := t.TempDir()
-	output(t, output(t, nil, "git", "-C", "..", "archive", commit), "tar", "-x", "-C", dir)
+	dir := release.Source(t, commit)
 	if err := os.CopyFS(filepath.Join(dir, "cmd", "recorder"), os.DirFS("../internal/test/recorder")); err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/internal/test/release"
 )
 
 // Two commits with the same version of a fold must write the same checkpoints. The earlier code gets today's inputs, so the
@@ -27,10 +28,8 @@ func TestChangedFoldHasNewVersion(t *testing.T) {
 	}
 	today := checkpointsIn(t, "..", input)
 	raised := strings.TrimSpace(string(outputOf(t, ".", nil, "git", "log", "-1", "--format=%h", "--", "versions.go")))
-	for _, commit := range []string{raised, raised + "^", "e089cd4c"} { // the parent, because a commit can raise too few versions
-		dir := t.TempDir()
-		source := outputOf(t, "..", nil, "git", "archive", commit, "go.mod", "go.sum", "event", "internal", "projection")
-		outputOf(t, dir, source, "tar", "-x")
+	for _, commit := range []string{raised, raised + "^", release.Commit(t, event.LevelJobs)} { // the parent, because a commit can raise too few versions
+		dir := release.Source(t, commit, "go.mod", "go.sum", "event", "internal", "projection")
 		for kind, checkpoints := range checkpointsIn(t, dir, input) {
 			for i, old := range checkpoints {
 				if now := today[kind][i]; old[1] == now[1] && !bytes.Equal(old, now) {

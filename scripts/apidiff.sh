@@ -2,21 +2,16 @@
 # Fails if a program that uses the public Go packages of an earlier commit would no longer compile, or if a name or a
 # parameter of its Python package is gone.
 #
-#   scripts/apidiff.sh [COMMIT]
+#   scripts/apidiff.sh [RELEASE]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-base=${1:-9ba5a33}
+base=$(scripts/releases.sh "${1:-last}")
 packages=(client client/eventfile client/steps client/steps/stepstest event projection server)
 
-git cat-file -e "$base^{commit}" 2>/dev/null || {
-  echo "this clone does not have commit $base: run git fetch --unshallow" >&2
-  exit 2
-}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir "$work/base"
-git archive "$base" | tar -x -C "$work/base"
+scripts/old-source.sh "$base" "$work/base"
 GOBIN=$work go install golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 
 status=0

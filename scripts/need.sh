@@ -7,11 +7,18 @@
 # Two names are not programs: `history` is the whole git history, and `namespaces` the right to create a network namespace.
 set -euo pipefail
 
+# releases fails with the cause if this clone lacks a release.
+releases() {
+	local table level
+	table=$(dirname "$0")/releases.sh
+	for level in $("$table"); do "$table" "$level" >/dev/null || return; done
+}
+
 has() {
 	case $1 in
 	chromium) [ -x "${CHROMIUM:-/usr/bin/chromium}" ] ;;
 	node) node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)' ;;
-	history) git -C "$(dirname "$0")" cat-file -e 2afd720 ;; # the oldest commit that tests build
+	history) releases ;;
 	namespaces) [ "$UID" = 0 ] || unshare --net --map-root-user true ;;
 	*) command -v "$1" ;;
 	esac >/dev/null 2>&1
@@ -33,7 +40,7 @@ advice() {
 	apt-get) echo "use Debian or Ubuntu: the tests of proxies unpack their nginx and HAProxy" ;;
 	chromium) echo "set CHROMIUM to the path of Chrome or Chromium. On Debian: sudo apt-get install chromium" ;;
 	go) echo "install it from https://go.dev/dl/" ;;
-	history) echo "use a clone with all commits: git fetch --unshallow" ;;
+	history) releases 2>&1 ;;
 	micromamba) echo "see https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html" ;;
 	namespaces) echo "allow user namespaces. On Ubuntu: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0" ;;
 	node | npm) echo "install Node.js 20 or later from https://nodejs.org" ;;

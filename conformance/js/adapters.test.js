@@ -1,14 +1,14 @@
 // The rules that hold in each adapter: approvals across runs, the context of tools, and instructions from a page.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
 import { runlog } from "@runlog/client";
 import * as aiSdk from "@runlog/client/ai-sdk";
 import * as tanstack from "@runlog/client/tanstack";
+import { unpackRelease } from "../../js/tests/releases.js";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { frameworks } from "./frameworks.js";
 import { overloaded, unique } from "./scripted-model.js";
@@ -22,7 +22,7 @@ import { overloaded, unique } from "./scripted-model.js";
 const answers = JSON.parse(readFileSync(new URL("../answers.json", import.meta.url), "utf8"));
 /** @type {Array<{ ids: string, runs: Array<{ approves: number[], denies?: number[], cancels?: number[] }> }>} */
 const twoInterrupts = JSON.parse(readFileSync(new URL("../two-interrupts.json", import.meta.url), "utf8"));
-const oldCommit = "06136c83";
+const oldRelease = 7;
 const interrupted = '{"status":"interrupted","reason":"host_lost"}';
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
@@ -39,8 +39,7 @@ before(async () => {
   const options = { access: cluster.root, fetch: cluster.fetch };
   log = runlog(cluster.urls, options);
   present = { log, aiSdk, tanstack };
-  execFileSync("git", ["archive", "--output", join(cluster.dir, "js.tar"), oldCommit, "js"], { cwd: resolve(import.meta.dirname, "../..") });
-  execFileSync("tar", ["xf", "js.tar"], { cwd: cluster.dir });
+  unpackRelease(oldRelease, cluster.dir, "js");
   const load = (/** @type {string} */ file) => import(pathToFileURL(join(cluster.dir, "js", file)).href);
   old = { log: (await load("index.js")).runlog(cluster.urls, options), aiSdk: await load("ai-sdk.js"), tanstack: await load("tanstack.js") };
 });

@@ -1,6 +1,5 @@
 // A page downloads each attachment at most once, and the error for a file above the limit names it.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
@@ -9,6 +8,7 @@ import { AbstractChat } from "ai";
 import { runlog } from "@runlog/client";
 import { chatTransport } from "@runlog/client/ai-sdk";
 import { tailChunks } from "@runlog/client/tanstack";
+import { unpackRelease } from "../../js/tests/releases.js";
 import { refusal, startCluster, until } from "../../js/tests/stage.js";
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
@@ -97,9 +97,8 @@ it("useChat reads an attachment once, in spite of edits, new answers, broken con
   assert.deepEqual([first, second].map(({ downloads }) => [...files, screenshot].map(downloads)), [[0, 0, 1], [1, 1, 1]]);
 });
 
-it("a page with the package of commit 05d2caab shares a chat with a new one", async (t) => {
-  execFileSync("git", ["archive", "--output", join(cluster.dir, "js.tar"), "05d2caab", "js"], { cwd: join(import.meta.dirname, "../..") });
-  execFileSync("tar", ["xf", "js.tar"], { cwd: cluster.dir });
+it("a page with the package of level 9 shares a chat with a new one", async (t) => {
+  unpackRelease(9, cluster.dir, "js");
   const load = (/** @type {string} */ file) => import(pathToFileURL(join(cluster.dir, "js", file)).href);
   const old = tab(t, "versions", undefined, { ...(await load("index.js")), ...(await load("ai-sdk.js")) }).chat, present = tab(t, "versions").chat;
   const agree = () => until("both tabs show the same", () => gistOf(old) === gistOf(present)), files = [filePart(newFile()), filePart(newFile())];

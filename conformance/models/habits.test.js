@@ -1,4 +1,4 @@
-// The habits of real providers, in both languages, and with the hosts of e089cd4c.
+// The habits of real providers, in both languages, and with the hosts of level 11.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
@@ -8,7 +8,7 @@ import { differences, framesIn } from "./traffic/content.js";
 import { chunk, habits, streamed } from "./traffic/habits.js";
 import { play, startPlayers } from "./traffic/players.js";
 
-const old = startPlayers("e089cd4c");
+const old = startPlayers(11);
 
 for (const [language, player] of Object.entries(startPlayers())) {
   describe(language, () => {

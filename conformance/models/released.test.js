@@ -1,17 +1,17 @@
-// The package of 56c10766 converts prompts for OpenAI Agents, and knows neither a document's URL nor a picture's id.
+// The package of level 12 converts prompts for OpenAI Agents, and knows neither a document's URL nor a picture's id.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
+import { unpackRelease } from "../../js/tests/releases.js";
 import { cluster, mock, play } from "./stage.js";
 import * as present from "@runlog/client/models";
 import { libraries } from "./libraries.js";
 
 const dir = mkdtempSync(join(tmpdir(), "runlog-released-"));
 after(() => rmSync(dir, { recursive: true }));
-execFileSync("tar", ["-x", "-C", dir], { input: execFileSync("git", ["archive", "56c10766", "js"], { cwd: join(import.meta.dirname, "../.."), maxBuffer: Infinity }) });
+unpackRelease(12, dir, "js");
 const released = { ...(await import(join(dir, "js/index.js"))), ...(await import(join(dir, "js/models.js"))) };
 
 const address = "https://files.example/a.pdf";

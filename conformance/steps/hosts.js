@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs"
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import { unpackRelease } from "../../js/tests/releases.js";
 
 /**
  * @typedef {"Go" | "JavaScript" | "Python"} Language
@@ -14,10 +15,10 @@ import { pathToFileURL } from "node:url";
 /** @type {Language[]} */
 export const allLanguages = ["Go", "JavaScript", "Python"];
 
-/** The last commit whose packages did not repeat the order of steps. Their runs must go on. */
-const oldPackages = "06136c83";
-/** The last commit whose hosts work with those packages. */
-const oldHosts = "05d2caab";
+/** The last release whose packages did not repeat the order of steps. Their runs must go on. */
+const oldPackages = 7;
+/** The last release whose hosts work with those packages. */
+const oldHosts = 9;
 
 const repository = resolve(import.meta.dirname, "../..");
 const hosts = "conformance/steps/hosts";
@@ -43,12 +44,12 @@ export function buildHosts(dir, languages) {
 
 /**
  * releasedHosts returns the commands of the hosts of a release.
- * @param {string} commit @param {string} dir gets its files @param {Language[]} languages
+ * @param {number} release @param {string} dir gets its files @param {Language[]} languages
  * @returns {Record<string, Command>}
  */
-export function releasedHosts(commit, dir, languages) {
+export function releasedHosts(release, dir, languages) {
   const files = ["go.mod", "go.sum", "client", "event", "internal", "js", "python/src", hosts];
-  execFileSync("tar", ["-x", "-C", dir], { input: execFileSync("git", ["archive", commit, ...files], { cwd: repository, maxBuffer: Infinity }) });
+  unpackRelease(release, dir, ...files);
   if (languages.includes("Go")) buildGo(dir, `./${hosts}/go`, join(dir, "host"));
   return {
     "Go": { program: join(dir, "host"), args: [] },
@@ -74,11 +75,9 @@ function unpackOld() {
   if (existsSync(old)) return old;
   mkdirSync(cache, { recursive: true });
   const draft = mkdtempSync(`${old}-`);
-  const unpack = (/** @type {string[]} */ ...what) =>
-    execFileSync("tar", ["-x", "-C", draft], { input: execFileSync("git", ["archive", ...what], { cwd: repository, maxBuffer: Infinity }) });
   try {
-    unpack(oldPackages, "go.mod", "go.sum", "client", "event", "internal", "js", "python/src");
-    unpack(oldHosts, hosts, ...["changed", "reports", "serve", "waits"].map((name) => `:!${hosts}/go/${name}.go`));
+    unpackRelease(oldPackages, draft, "go.mod", "go.sum", "client", "event", "internal", "js", "python/src");
+    unpackRelease(oldHosts, draft, hosts, ...["changed", "reports", "serve", "waits"].map((name) => `:!${hosts}/go/${name}.go`));
     buildGo(draft, `./${hosts}/go`, join(draft, "host"));
     renameSync(draft, old);
   } catch (error) {

@@ -32,7 +32,7 @@ async function reachPayment(run, host, fate) {
 }
 
 it("a restore fences present and old hosts", (t) => survive(t, withOld, (dir) => buildHosts(dir, languages)));
-it("a restore fences the hosts of 56c10766", (t) => survive(t, languages, (dir) => releasedHosts("56c10766", dir, languages)));
+it("a restore fences the hosts of level 12", (t) => survive(t, languages, (dir) => releasedHosts(12, dir, languages)));
 
 /**
  * @param {import("node:test").TestContext} t

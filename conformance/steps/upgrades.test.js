@@ -1,10 +1,10 @@
 // An application of the last release chats without a pause, while first its nodes and then its hosts are upgraded.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { pathToFileURL } from "node:url";
+import { lastRelease, releasedBinary } from "../../js/tests/releases.js";
 import { provideBinary, startCluster, until } from "../../js/tests/stage.js";
 import { allLanguages, buildHosts, releasedHosts } from "./hosts.js";
 import { attemptsOf, stop } from "./office.js";
@@ -14,7 +14,7 @@ import { history, model, nap, tool } from "./program.js";
 
 /** @typedef {ReturnType<typeof import("../../js/index.js").runlog>} Log */
 
-const release = "e8ab2fd2";
+const release = lastRelease();
 const languages = allLanguages.filter((language) => process.env.STEPS_LANGUAGES?.includes(language) ?? true);
 const chatsOfAHost = Number(process.env.STEPS_CHATS ?? 2);
 
@@ -53,9 +53,9 @@ class Chat {
 /** @param {import("node:test").TestContext} t @param {boolean} holdLevel */
 async function upgrade(t, holdLevel) {
   const present = provideBinary();
-  const old = execFileSync(join(import.meta.dirname, "../../scripts/old-binary.sh"), [release], { encoding: "utf8" }).trim();
+  const old = releasedBinary(release);
   const cluster = await startCluster({ binary: old });
-  const oldFiles = join(cluster.dir, release);
+  const oldFiles = join(cluster.dir, "release");
   mkdirSync(oldFiles);
   const commands = buildHosts(cluster.dir, languages);
   for (const [language, command] of Object.entries(releasedHosts(release, oldFiles, languages))) commands[`old ${language}`] = command;
@@ -69,7 +69,7 @@ async function upgrade(t, holdLevel) {
   const serve = (/** @type {"old " | ""} */ age) => languages.map((agent) =>
     operator.assign(`${age}${agent}`, "lives", { serve: { agent, prefix: "", concurrency: 1000, leaseMs: 600_000, maxTakeovers: 5 } }));
   const newChats = () => languages.map((agent) => new Chat(log, new Thread(stage), agent));
-  await until("the level of the release", async () => (await status()).level === 13);
+  await until("the level of the release", async () => (await status()).level === release);
   const oldHosts = serve("old ");
   const chats = Array.from({ length: chatsOfAHost }, newChats).flat();
 
@@ -92,7 +92,7 @@ async function upgrade(t, holdLevel) {
       await roll(old); // it would not start if the level had risen
     }
     await roll(present);
-    await until("a higher level", async () => (await status()).level > 13);
+    await until("a higher level", async () => (await status()).level > release);
     await nextTurns();
   }
 

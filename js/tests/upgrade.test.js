@@ -5,11 +5,12 @@ import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { it } from "node:test";
+import { releasedBinary } from "./releases.js";
 import { runlog } from "../index.js";
 import { recordsOf } from "./hosts.js";
 import { startCluster, until } from "./stage.js";
 
-const oldCommit = "9ba5a33";
+const oldRelease = 5;
 const repository = resolve(import.meta.dirname, "../..");
 
 /** @param {string} binary where the present program is built */
@@ -18,7 +19,7 @@ function build(binary) {
   return binary;
 }
 
-const oldBinary = () => execFileSync(join(repository, "scripts/old-binary.sh"), [oldCommit], { encoding: "utf8" }).trim();
+const oldBinary = () => releasedBinary(oldRelease);
 
 it("steps and serve wait for the end of a rolling upgrade, and agents with events do not", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "runlog-upgrade-"));

@@ -6,17 +6,18 @@ import { join } from "node:path";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { after } from "node:test";
+import { unpackRelease } from "../../../js/tests/releases.js";
 import { cluster } from "../stage.js";
 import { lineOf } from "./lines.js";
 
 const here = import.meta.dirname, repository = join(here, "../../..");
 const python = execFileSync(join(repository, "python/check"), ["models", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
 
-/** startPlayers returns a function for each language, which gives a job to its player. With a commit, they have its packages. */
-export function startPlayers(commit) {
-  const root = commit ? mkdtempSync(join(tmpdir(), "runlog-")) : repository;
-  if (commit) {
-    execFileSync("tar", ["-x", "-C", root], { input: execFileSync("git", ["archive", commit, "js", "python/src"], { cwd: repository, maxBuffer: Infinity }) });
+/** startPlayers returns a function for each language, which gives a job to its player. With a release, they have its packages. */
+export function startPlayers(release) {
+  const root = release ? mkdtempSync(join(tmpdir(), "runlog-")) : repository;
+  if (release) {
+    unpackRelease(release, root, "js", "python/src");
     after(() => rmSync(root, { recursive: true }));
   }
   return { JavaScript: start(process.execPath, "player.js", root), Python: start(python, "player.py", root) };

@@ -13,6 +13,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/release"
 )
 
 // The commands of each release, and so their Go clients, read the changes and a thread of a restored cluster.
@@ -33,8 +34,11 @@ func TestOldReadersAfterARestore(t *testing.T) {
 	g.Start()
 	write("after", "chat")
 
-	for _, commit := range []string{"2afd720", "9ba5a33", "06136c83", "05d2caab", "e089cd4c"} {
-		old := localnode.BinaryAt(t, commit)
+	for _, level := range release.Levels(t) {
+		if level >= event.LevelChanges {
+			break
+		}
+		commit, old := release.Commit(t, level), release.Binary(t, level)
 		upTo := follow(t, old, "tail", "--thread", "chat", "-o", "json", "--server", n.URL())
 		upTo("RUN_FINISHED")
 		upTo("RUN_FINISHED")

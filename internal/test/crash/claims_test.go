@@ -13,15 +13,16 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
-	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/release"
 )
 
 // TestUpgradeToClaims upgrades a cluster of the last version without claims, node by node. Claims then get exactly the open
 // runs that the packages of that version would have served.
 func TestUpgradeToClaims(t *testing.T) {
 	t.Parallel()
-	g, old := prepareGroup(t, t.TempDir(), 3), localnode.BinaryAt(t, "06136c83")
+	g, old := prepareGroup(t, t.TempDir(), 3), release.Binary(t, event.LevelArchive)
 	for _, n := range g.Nodes {
 		n.Binary = old
 	}

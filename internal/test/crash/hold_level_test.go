@@ -12,12 +12,13 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/release"
 )
 
 // TestTryAnUpgrade upgrades all nodes with --hold-level, goes back, upgrades again and agrees, during writes and a tail.
 func TestTryAnUpgrade(t *testing.T) {
 	t.Parallel()
-	old := localnode.BinaryAt(t, "e089cd4c")
+	old := release.Binary(t, event.LevelJobs)
 	g := prepareGroup(t, t.TempDir(), 3)
 	for _, n := range g.Nodes {
 		n.Binary = old

@@ -14,17 +14,18 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
-	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/release"
 )
 
 // beforeJobs is the last version without the settings of agents.
-const beforeJobs = "05d2caab"
+const beforeJobs = event.LevelRetries
 
 // TestUpgradeToJobs upgrades a cluster node by node. Until the last one, nothing of jobs is accepted.
 func TestUpgradeToJobs(t *testing.T) {
 	t.Parallel()
-	g, old := prepareGroup(t, t.TempDir(), 3), localnode.BinaryAt(t, beforeJobs)
+	g, old := prepareGroup(t, t.TempDir(), 3), release.Binary(t, beforeJobs)
 	for _, n := range g.Nodes {
 		n.Binary = old
 	}
@@ -85,7 +86,7 @@ func TestRestorePaused(t *testing.T) {
 	}
 	allow := []string{"--webhook-allow", "127.0.0.0/8"}
 	old := prepareGroup(t, t.TempDir(), 1, allow...)
-	old.Nodes[0].Binary = localnode.BinaryAt(t, beforeJobs)
+	old.Nodes[0].Binary = release.Binary(t, beforeJobs)
 	old.Start()
 	awaitClaims(old)
 	old.must("PUT", "/v1/stream/in", "")

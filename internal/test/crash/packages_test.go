@@ -10,7 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/release"
 	"github.com/runlog/runlog/internal/version"
 )
 
@@ -40,7 +41,7 @@ func TestUpgradeOfAnApplication(t *testing.T) {
 	const hasNewCode = `diff -rq "$SOURCE/js/src" node_modules/@runlog/client/src
 		diff -rq -x __pycache__ "$SOURCE/python/src/runlog" "$(python -c 'import runlog; print(*runlog.__path__)')"`
 
-	node.Binary = localnode.BinaryAt(t, "e089cd4c")
+	node.Binary = release.Binary(t, event.LevelJobs)
 	g.Start()
 	sh(`"$SOURCE/python/check" langgraph python -m venv --system-site-packages "$PWD/env" # this environment has httpx
 		echo {} >package.json

@@ -13,7 +13,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
-	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/release"
 )
 
 // The name of a model's step depends on the prompt. So an upgrade changes only the prompts of later runs.
@@ -21,7 +21,7 @@ func TestUpgradeKeepsThePromptsOfOpenRuns(t *testing.T) {
 	t.Parallel()
 	g := prepareGroup(t, t.TempDir(), 1)
 	node := g.Nodes[0]
-	node.Binary = localnode.BinaryAt(t, "56c10766")
+	node.Binary = release.Binary(t, event.LevelChanges)
 	g.Start()
 	beginAfterLongTurn(t, g, "older")
 	before := promptsOf(t, g, "older")

@@ -12,14 +12,15 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/release"
 )
 
 // TestUpgradeFromEachRelease replaces the real binary of each release node by node, during writes and a tail. No event is
 // lost, and the versions agree on the state hash, although only the new one merges segments meanwhile.
 func TestUpgradeFromEachRelease(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{"2afd720", "9ba5a33", "06136c83", "05d2caab", "e089cd4c", "56c10766", "e8ab2fd2"} {
-		t.Run(commit, func(t *testing.T) { upgradeDuringWrites(t, localnode.BinaryAt(t, commit)) })
+	for _, level := range release.Levels(t) {
+		t.Run(release.Commit(t, level), func(t *testing.T) { upgradeDuringWrites(t, release.Binary(t, level)) })
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/localnode"
+	"github.com/runlog/runlog/internal/test/release"
 )
 
 const (
@@ -26,9 +27,9 @@ const (
 // would show the content of step records to every reader.
 func TestEarlierVersions(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{"2afd720", "9ba5a33"} {
-		t.Run(commit, func(t *testing.T) {
-			old := localnode.BinaryAt(t, commit)
+	for _, level := range []event.Level{event.LevelRetention, event.LevelAccess} {
+		t.Run(release.Commit(t, level), func(t *testing.T) {
+			old := release.Binary(t, level)
 			t.Run("rolling upgrade", func(t *testing.T) { upgradeToSteps(t, old) })
 			t.Run("archive", func(t *testing.T) { upgradeToArchive(t, old) })
 			t.Run("downgrade after a kill", func(t *testing.T) { downgradeAfterKill(t, old) })

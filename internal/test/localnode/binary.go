@@ -1,7 +1,6 @@
 package localnode
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -50,19 +49,6 @@ func Binary(t T) string {
 	path, err := build()
 	check(t, err)
 	return path
-}
-
-// BinaryAt returns the path of the binary of an earlier commit. scripts/old-binary.sh builds it once for each machine.
-func BinaryAt(t T, commit string) string {
-	t.Helper()
-	cmd := exec.Command("sh", "-c", `exec "$(git rev-parse --show-toplevel)/scripts/old-binary.sh" "$0"`, commit)
-	var problems bytes.Buffer
-	cmd.Stderr = &problems
-	path, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("build commit %s: %v: %s", commit, err, &problems)
-	}
-	return strings.TrimSpace(string(path))
 }
 
 // Command runs the binary to its end, and returns what it has printed.
