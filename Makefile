@@ -1,11 +1,14 @@
 .DEFAULT_GOAL := help
-.PHONY: help build test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks prerelease release notices ci
+.PHONY: help build check test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks prerelease release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
 build: ## build bin/runlog
 	go build -tags nomsgpack -o bin/runlog ./cmd/runlog
+
+check: ## linters and short tests for what has changed (BASE=main)
+	@scripts/check.sh $(BASE)
 
 test: ## the first tier: the quick tests
 	go test ./...

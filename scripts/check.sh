@@ -1,0 +1,126 @@
+#!/usr/bin/env bash
+# Runs the linters and short tests for the files that have changed. .ci/run runs all checks.
+#
+#   scripts/check.sh           what differs from main, with the files that are not committed
+#   scripts/check.sh HEAD~3    what differs from another commit
+#
+# A Go file gets the tests of its package. A file in JavaScript or Python gets the tests that have its name, or its folder's name.
+set -euo pipefail
+shopt -s nullglob
+cd "$(dirname "$0")/.."
+
+commands=()
+
+# plan adds a command, unless it is planned already.
+plan() {
+  local command planned
+  command=$(printf '%q ' "$@")
+  for planned in ${commands[@]+"${commands[@]}"}; do
+    [ "$planned" != "$command" ] || return 0
+  done
+  commands+=("$command")
+}
+
+# nearest prints the nearest folder above a path that has a file of some pattern. It prints . if there is none.
+nearest() { # path, pattern
+  local folder
+  folder=$(dirname "$1")
+  while [ "$folder" != . ] && ! compgen -G "$folder/$2" >/dev/null; do folder=$(dirname "$folder"); done
+  echo "$folder"
+}
+
+lint_go() { # folder
+  local staticcheck
+  staticcheck=$(go tool -n staticcheck)
+  cd "$1"
+  gofmt -d ./*.go
+  go vet -tags e2e,soak .
+  "$staticcheck" -tags e2e,soak .
+}
+
+# test_go passes for a package that has only tests of the second tier.
+test_go() { # folder
+  [ -z "$(go list -C "$1" -e -f '{{if or .TestGoFiles .XTestGoFiles}}yes{{end}}')" ] || go test -C "$1" -short -vet=off .
+}
+
+lint_suite() { # a suite of conformance/run
+  conformance/install "$1"
+  npm run --prefix "conformance/$1" --silent --if-present lint
+}
+
+test_javascript() { # file
+  PATH=$(scripts/node22.sh):$PATH
+  cd "$(dirname "$1")"
+  node --experimental-vm-modules --test --test-force-exit --test-reporter=dot "$(basename "$1")"
+}
+
+plan_go() { # file
+  plan lint_go "$(nearest "$1" '*.go')"
+  plan test_go "$(nearest "$1" '*_test.go')"
+  # The tests of these packages cover the packages below them.
+  [[ ! $1 =~ ^(fsm|gateway|raftlog|projection)/ || $1 = *_test.go ]] || plan test_go "${1%%/*}"
+  plan test_go internal/test/arch
+}
+
+plan_javascript() { # file, the suite that lints it
+  local name folder test
+  name=$(basename "${1%%.*}") folder=$(basename "$(dirname "$1")")
+  plan lint_suite "$2"
+  [[ ! $2 =~ ^(host|models|tanstack)$ ]] || plan lint_suite js
+  for test in {js/tests,"conformance/$2"}/{"$name","$folder"}.test.*js; do
+    [[ $test = js/* && $2 != js ]] || plan test_javascript "$test"
+  done
+}
+
+plan_python() { # file
+  local name folder test environment=openai-agents suite=core
+  name=$(basename "$1" .py) folder=$(basename "$(dirname "$1")")
+  name=${name#test}
+  case $1 in
+  */langgraph*) environment=langgraph suite=langgraph ;;
+  */models*) environment=models suite=models ;;
+  */openai_agents*) suite=openai_agents ;;
+  esac
+  plan python/check lint
+  for test in "tests/${suite}_tests"/test_{"${name#_}","${folder#_}"}.py; do
+    [ ! -f "python/$test" ] || plan python/check "$environment" pytest --quiet "$test"
+  done
+}
+
+plan_file() {
+  case $1 in
+  go.mod | go.sum) plan go test -short ./... ;;
+  */testdata/* | *.go) plan_go "${1/\/testdata\/*//testdata}" ;;
+  docs/openapi.*) plan go test ./gateway -run OpenAPI ;;
+  *.md | docs/*) plan test_go docs ;;
+  *.py | python/*.toml) plan_python "$1" ;;
+  ui/*) plan_javascript "$1" page ;;
+  js/* | examples/research/*) plan_javascript "$1" js ;;
+  .github/*) plan .ci/source scripts ;;
+  *)
+    local suite
+    suite=$(cut -d / -f 2 <<<"$1")
+    if grep -qs '^#!.*bash$' "$1"; then
+      plan .ci/source scripts
+    elif [[ $1 = conformance/* && -f conformance/$suite/package.json ]]; then
+      plan_javascript "$1" "$suite"
+    else
+      echo "no quick check for $1: use .ci/run"
+    fi
+    ;;
+  esac
+}
+
+base=$(git merge-base "${1:-main}" HEAD)
+while IFS= read -r -d '' file; do
+  plan_file "$file"
+done < <(git diff -z --name-only --no-renames "$base" && git ls-files -z --others --exclude-standard)
+if [ ${#commands[@]} = 0 ]; then
+  echo "nothing was checked. To include the last commit, run: make check BASE=HEAD~1"
+  exit
+fi
+for command in "${commands[@]}"; do
+  printf '== %s(%ds)\n' "$command" "$SECONDS"
+  (eval "$command")
+done
+printf '== passed (%ds)\n' "$SECONDS"
