@@ -26,7 +26,7 @@ for part in "$@"; do
   case $part in
   go)
     # The mutations and the S3 servers have their own parts.
-    # shellcheck disable=SC2086 # one argument for each package
+    # shellcheck disable=SC2046,SC2086 # one argument for each package
     scripts/tagged-tests.sh go test -- $(go list -tags e2e ${PACKAGES:-./...} | grep -Ev '/(internal/test/mutation|conformance/archive)$')
     ;;
   mutations) scripts/tagged-tests.sh go test -- ./internal/test/mutation ;;

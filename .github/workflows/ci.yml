@@ -1,4 +1,4 @@
-# All checks are in .ci/run. This file only prepares the machine.
+# All checks are in .ci/run. This file prepares one machine for each of its steps.
 name: CI
 
 on:
@@ -14,9 +14,28 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  checks:
+  list:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 5
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        shell: bash
+        run: .ci/run --list | jq --raw-input --null-input --raw-output '"steps=\([inputs])"' >>"$GITHUB_OUTPUT"
+
+  step:
+    name: ${{ matrix.step }}
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.list.outputs.steps) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
     steps:
       - uses: actions/checkout@v5
         with:
@@ -38,6 +57,18 @@ jobs:
         run: sudo rm -rf /usr/local/lib/android
       - name: Let the tests of faults and agents create their own networks
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run
+      - run: .ci/run "$STEP"
         env:
+          STEP: ${{ matrix.step }}
           CHROMIUM: /usr/bin/google-chrome # Ubuntu packages Chromium only as a snap
+
+  # A rule for the branch needs to require only this job.
+  checks:
+    needs: step
+    if: always()
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - run: test "$RESULT" = success
+        env:
+          RESULT: ${{ needs.step.result }}

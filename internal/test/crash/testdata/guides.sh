@@ -23,6 +23,7 @@ sudo() {
 
 # follow runs the first code block of a guide that has a text.
 follow() { # guide, text
+	# shellcheck source=/dev/null
 	. "$(grep -lF -- "$2" "$node/$1".? | sed -n 1p)"
 }
 
