@@ -244,3 +244,17 @@ func TestAProbeFindsASilentNodeBehindOneAddress(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestsHaveTheLevel(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		c := b.client(b.serve(func(w http.ResponseWriter, r *http.Request) {
+			if got := r.Header.Get("Runlog-Client-Level"); got != fmt.Sprint(event.LevelCurrent) {
+				t.Errorf("the level is %q", got)
+			}
+			node(w, r)
+		}))
+		if _, err := c.Append(t.Context(), batch(1)); err != nil {
+			t.Fatal(err)
+		}
+	})
+}

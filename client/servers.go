@@ -309,6 +309,7 @@ func (s *servers) request(ctx context.Context, at uint32, r *call) (*http.Reques
 	for k, v := range r.header {
 		req.Header[k] = v
 	}
+	req.Header.Set("Runlog-Client-Level", strconv.Itoa(int(event.LevelCurrent)))
 	if strings.Contains(r.path, "%2F") { // some proxies decode the "/" of an id
 		req.Header.Set("Runlog-Path", r.path)
 	}

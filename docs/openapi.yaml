@@ -10,6 +10,7 @@ info:
     Failures are application/problem+json (RFC 9457), with a type that begins with urn:runlog:problem:. Any
     other failure is not from runlog, and does not say whether the request was carried out. Some proxies decode the %2F
     of an id. So a client can repeat its percent-encoded path, from /v1/ on and without the query, in the header Runlog-Path.
+    runlog's own packages send their level in the header Runlog-Client-Level, or in the parameter clientLevel. Other clients need neither.
 servers:
   - url: /
 security:

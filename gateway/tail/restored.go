@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/request"
 )
 
 // restoredStep is in a scope that no agent enters, so no host replays it.
@@ -16,6 +17,9 @@ const restoredStep = `{"type":"RAW","source":"runlog.record","event":{"step":"%r
 // the records get epochs of the host's cycle, and a run without a finished step gets one at the first epoch of that cycle.
 func (api *API) withoutSkip(r *http.Request, id event.RunID, from event.Offset, records []event.Record) ([]event.Record, error) {
 	if api.Reader.Roster().Era().Began == 0 || r.URL.Query().Get("consistency") != "linearizable" { // hosts always read in this way
+		return records, nil
+	}
+	if request.ClientLevel(r) > 0 {
 		return records, nil
 	}
 	run, err := api.Reader.RunHead(r.Context(), id)

@@ -34,6 +34,8 @@ func (r *Route) hasParameter(method, name string) bool {
 	switch {
 	case name == "ticket": // the credential of a read
 		return method == http.MethodGet || method == http.MethodHead
+	case name == "clientLevel": // stands for a header
+		return true
 	case strings.HasPrefix(name, "metadata."):
 		return slices.Contains(r.Query, Label)
 	}

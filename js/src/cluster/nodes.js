@@ -5,6 +5,7 @@ import { traceHeader } from "../platform/tracing.js";
 import { warnOnce } from "../warnings.js";
 import { warnOfKeyInPage } from "./access.js";
 import { ForeignAnswer, jsonOf, problemOf } from "./foreign.js";
+import { packageLevel } from "./level.js";
 import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./node-http.js";
 import { followed, keepsRequests } from "./redirects.js";
 import { settle } from "./rejections.js";
@@ -239,6 +240,7 @@ export class Nodes {
     attempt.throwIfAborted();
     const { method, headers, body } = request, base = this.#urls[at];
     if (path.includes("%2F")) keepSlashes(headers, base, path);
+    path = sendLevel(headers, base, path);
     /** @param {string} url @param {"manual" | "follow"} redirect */
     const fetch = (url, redirect) => this.#fetch(url, { ...(method && { method }), headers, body, redirect, signal: attempt.signal, cache: "no-store" });
     /** @type {Answer & { type?: string }} */
@@ -394,6 +396,21 @@ function baseOf(address) {
 function keepSlashes(headers, base, path) {
   const [route] = path.split("?", 1);
   if (route.includes("%2F") && (!globalThis.location || new URL(base).pathname !== "/")) headers["Runlog-Path"] = route;
+}
+
+/**
+ * sendLevel adds the package's level to a request, and returns its path. A page on another origin uses a parameter, because a header
+ * costs it another request, and older nodes and proxies may not allow it.
+ * @param {Record<string, string>} headers
+ * @param {string} base
+ * @param {string} path
+ */
+function sendLevel(headers, base, path) {
+  if (globalThis.location && new URL(base).origin !== globalThis.location.origin) {
+    return `${path}${path.includes("?") ? "&" : "?"}clientLevel=${packageLevel}`;
+  }
+  headers["Runlog-Client-Level"] = String(packageLevel);
+  return path;
 }
 
 /** isLasting reports whether the status of a foreign answer is one that a wrong address would give. @param {RunlogError} failure */

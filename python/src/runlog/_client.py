@@ -914,7 +914,8 @@ def _run_members(
 def _checked_headers(headers: Mapping[str, str] | None, of_access: Iterable[str]) -> Mapping[str, str] | None:
     if headers is not None and not isinstance(headers, Mapping):
         raise TypeError(f"headers must be a mapping, not {type(headers).__name__}")
-    own = {"accept", "content-length", "content-type", "host", "user-agent", *map(str.lower, of_access)}
+    own = {"accept", "content-length", "content-type", "host", "runlog-client-level", "user-agent"}
+    own.update(map(str.lower, of_access))
     for name, value in (headers or {}).items():
         if not isinstance(value, str) or not re.fullmatch(r"[\w-]+:[!-~]([ -~]*[!-~])?", f"{name}:{value}", re.ASCII):
             raise ValueError(f"the header {name!r} needs a valid name, and a str of printable ASCII as its value")

@@ -23,6 +23,7 @@ from ._foreign import json_of, problem_of
 from ._http import Answer, InvalidRequest, NoAnswer, Request, Silence, ThroughProxy, Transport, needs_proxy
 from ._rejections import LookUp, settle
 
+PACKAGE_LEVEL = 14  # of the nodes that this package was released with
 T = TypeVar("T")
 
 logger = logging.getLogger("runlog")
@@ -74,6 +75,7 @@ class Nodes:
             raise ValueError("give the address of at least one node, for example http://127.0.0.1:4437")
         self.count, self._at = len(self._urls), 0
         headers = {"Content-Type": "application/json", "User-Agent": "runlog-python", **access.headers()}
+        headers["Runlog-Client-Level"] = str(PACKAGE_LEVEL)
         self._headers, self._own_headers = _encoded(headers), {} if own_headers is None else own_headers
         self._trust, self._has_proxy = access.trust(), needs_proxy(self._urls)
         self._transport: Transport = (ThroughProxy if self._has_proxy else Connections)(self._trust)

@@ -1,0 +1,22 @@
+package request
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/runlog/runlog/event"
+)
+
+// ClientLevel returns the level of the package that has sent a request. It is 0 for other clients, and for packages before
+// [event.LevelConversations]. A page on another origin uses the parameter, because a header would need a preflight request.
+func ClientLevel(r *http.Request) event.Level {
+	text := r.Header.Get("Runlog-Client-Level")
+	if text == "" {
+		text = r.URL.Query().Get("clientLevel")
+	}
+	level, err := strconv.ParseUint(text, 10, 8)
+	if err != nil {
+		return 0
+	}
+	return event.Level(level)
+}
