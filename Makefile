@@ -30,7 +30,7 @@ faults: ## cause faults in real nodes while clients use them, and make an operat
 	go test -tags e2e,soak ./internal/test/faults -count 1 -v -timeout 0 -faults.state $(or $(STATE),2000) -faults.for $(or $(FOR),5m) -faults.seed $(or $(SEED),0)
 
 bench: ## run the Go benchmarks ten times, for benchstat
-	go test -run '^$$' -bench . -count 10 ./...
+	go test -tags soak -run '^$$' -bench . -count 10 ./...
 
 bench-compare: ## compare the Go benchmarks of two commits (BASE=main NEW=HEAD BENCH=. PKG=./event)
 	./scripts/bench-compare.sh -b '$(or $(BENCH),.)' -p '$(PKG)' $(or $(BASE),main) $(or $(NEW),HEAD)

@@ -13,7 +13,7 @@ const entryBytes = 256
 
 // blockCache keeps the blocks that were used last, up to a size. It is not safe for concurrent use.
 type blockCache struct {
-	blocks       *simplelru.LRU[fsm.Block, []byte]
+	blocks       simplelru.LRUCache[fsm.Block, []byte]
 	bytes, limit int
 }
 

@@ -10,10 +10,12 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/server"
 )
 
 func TestCleanStopCompletesTheBackup(t *testing.T) {
+	tier.Long(t)
 	for name, beforeStop := range map[string]func(c *cluster, leader int){
 		"leader first": func(*cluster, int) {},
 		"leader has lost its majority": func(c *cluster, leader int) {

@@ -13,11 +13,13 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
 )
 
 func TestConflict(t *testing.T) {
+	tier.Long(t)
 	bubble(t, func(t *testing.T) {
 		const round = 10 * time.Second
 		c := start(t, faultybucket.New(), round, nil)
@@ -86,6 +88,7 @@ func checkMismatch(t *testing.T, err error, node int, reason string) {
 }
 
 func TestMismatch(t *testing.T) {
+	tier.Long(t)
 	denied := faultybucket.New()
 	denied.SetFault(failing(faultybucket.Get, ""))
 	for name, test := range map[string]struct {

@@ -9,10 +9,12 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/server"
 )
 
 func TestEndedRunsMove(t *testing.T) {
+	tier.Long(t)
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), never, nil)
 		c.end("old")

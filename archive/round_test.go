@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/server"
 )
 
@@ -28,6 +29,7 @@ func (c *cluster) checkGone(keys []string) {
 }
 
 func TestErasureInIdleCluster(t *testing.T) {
+	tier.Long(t)
 	for name, restarts := range map[string]bool{"one leader": false, "no leader lasts for a round": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -243,6 +245,7 @@ func TestListingSparesWhatItDoesNotKnow(t *testing.T) {
 }
 
 func TestDamagedPack(t *testing.T) {
+	tier.Long(t)
 	changeEnd := func(pack []byte) []byte { return append(slices.Clone(pack[:len(pack)-1]), ^pack[len(pack)-1]) }
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), 30*time.Second, nil)

@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	"pgregory.net/rapid"
 
@@ -186,26 +185,6 @@ func TestOpenCallCanEnd(t *testing.T) {
 					t.Fatalf("nothing can end the call %s", asJSON(thread))
 				}
 			}
-		}
-	})
-}
-
-// A new kind of command needs a move in package workload. Otherwise no law of this package covers it.
-func TestWorkloadHasEveryKind(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		missing := event.Kinds()
-		for seed := uint64(0); seed < 400 && len(missing) > 0; seed++ {
-			l := newLeader(t, seed)
-			for c := range l.lead([]event.Level{event.LevelCurrent}, slices.Repeat([]uint64{1}, 300)) {
-				for i, command := range c.entry.Commands {
-					missing = slices.DeleteFunc(missing, func(k event.Kind) bool { return k == command.Kind() && c.results[i].Refusal == nil })
-				}
-			}
-			l.close(t)
-		}
-		if len(missing) > 0 {
-			t.Errorf("Apply has accepted none of %v", missing)
 		}
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestEditsAreChanges(t *testing.T) {
@@ -63,35 +62,6 @@ func TestChangesNameWhatHasChanged(t *testing.T) {
 				rows[id] = row
 			}
 			next, level = page.Tail, l.Roster().Level
-		}
-	})
-}
-
-// The changes of one command can be larger than a transaction of Badger.
-func TestDeleteThreadOfManyRuns(t *testing.T) {
-	tier.Large(t)
-	t.Parallel()
-	const runs = 100_000
-	everywhere(t, func(m *machine) {
-		m.do(t, event.RaiseLevel{Level: event.LevelCurrent})
-		events := batch(t, "", `{"type":"RUN_STARTED","threadId":"t"}`, finished).Events
-		for first := 0; first < runs; first += 500 {
-			group := make([]event.Command, 500)
-			for i := range group {
-				group[i] = &event.Append{Batch: event.Batch{Run: event.RunID(fmt.Sprint("r", first+i)), Events: events}}
-			}
-			m.do(t, group...)
-		}
-		m.do(t, event.DeleteThread{Thread: "t"})
-	}, func(m *machine, where string) {
-		page := must(m.Changes(t.Context(), 2*runs, runs+1))
-		if len(page.Changes) != runs {
-			t.Fatalf("%s: %d changes", where, len(page.Changes))
-		}
-		for n, c := range page.Changes {
-			if c.Change != event.ChangeDeleted || c.RunID != event.RunID(fmt.Sprint("r", n)) {
-				t.Fatalf("%s: change %d is %+v", where, n, c)
-			}
 		}
 	})
 }

@@ -8,5 +8,6 @@ import (
 
 func TestMain(m *testing.M) {
 	tier.Checks(30) // most cases open several machines
+	tier.FilesInMemory()
 	m.Run()
 }

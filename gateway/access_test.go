@@ -25,6 +25,7 @@ import (
 	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -169,6 +170,7 @@ type row struct {
 
 // TestChecks goes through the table of checks at a leader and at a follower.
 func TestChecks(t *testing.T) {
+	tier.Long(t)
 	secured(t, func(s *secure) {
 		leader, follower := s.cluster.Leader(), s.cluster.Follower()
 		for i, node := range []int{leader, follower} {

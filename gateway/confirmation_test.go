@@ -8,10 +8,12 @@ import (
 
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // A confirmation covers only the leases that the host has seen, however late it arrives.
 func TestConfirmationOfATakeover(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, func(t *testing.T, c *testcluster.Cluster) {
 		node := c.Follower()
 		claim := func(confirmed, want string) (confirmation string) {

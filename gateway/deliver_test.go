@@ -19,6 +19,7 @@ import (
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/tail"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/secure"
 	"github.com/runlog/runlog/secure/pki"
 )
@@ -217,6 +218,7 @@ func testDeliverToASlowReader(t *testing.T, h *harness) {
 
 // A reader that stays slow is disconnected. It must not take the end of its connection for the end of the run.
 func TestDeliverCutsOff(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	plainAndTLS(t, testDeliverCutsOff, func(c *Config) { c.FlushTimeout = time.Second })
 }

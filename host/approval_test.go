@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/host"
 	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 const (
@@ -67,6 +68,7 @@ func TestHostDiesBeforeTheApproval(t *testing.T) {
 
 // If the turn does not continue, the agent learns of the command with the next prompt.
 func TestApprovedCommandOfAnEndedTurn(t *testing.T) {
+	tier.Long(t)
 	for name, end := range map[string]func(*actor, *theatre){
 		"the agent dies": func(a *actor, _ *theatre) { a.signal("now") },
 		"the host fails": func(a *actor, h *theatre) { a.restart(h, func(c *setup) { c.Interrupted = host.Fail }) },

@@ -8,10 +8,12 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // The host learns from the changes and from its lists that its own lease has expired, before a renewal gets through.
 func TestHostKeepsItsExpiredRun(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		var cut atomic.Bool
 		s.observe = func(r *http.Request) {

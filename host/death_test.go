@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // The host dies between two prompts, and its client notices nothing.
@@ -174,6 +175,7 @@ func TestDrain(t *testing.T) {
 
 // A client gets each update in the log exactly once, no matter how often the host dies.
 func TestEachUpdateOnce(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
 		a := s.actor("c1", h)

@@ -7,6 +7,7 @@ import (
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/scriptedagent"
 	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestMain also runs the scripted agent, because a host starts this test program as its agent.
@@ -15,11 +16,13 @@ func TestMain(m *testing.M) {
 		scriptedagent.Main()
 		return
 	}
+	tier.FilesInMemory()
 	os.Exit(m.Run())
 }
 
 // The agent is a child process here, so this test runs in real time. The process ends by itself once, and is killed once.
 func TestAgentAsAChildProcess(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {

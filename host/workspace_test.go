@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func workspace(name string) func(*setup) {
@@ -15,6 +16,7 @@ func workspace(name string) func(*setup) {
 
 // The names are chosen so that one begins with another.
 func TestNeighboursLeaveASessionAlone(t *testing.T) {
+	tier.Long(t)
 	names := []string{"", "box", "box-1"}
 	for _, own := range names {
 		t.Run(own, func(t *testing.T) {

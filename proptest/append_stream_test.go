@@ -16,6 +16,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // brittle makes connections that break after a random number of bytes, in either direction.
@@ -87,6 +88,7 @@ func (c *counting) RoundTrip(r *http.Request) (*http.Response, error) {
 // TestAppendStreams: many writers share a client, and so its stream of appends. Its connections break at random places, and
 // leaders change. At the end, each run has exactly the acknowledged events, once, in order and at the acknowledged offsets.
 func TestAppendStreams(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	var streams int64
 	play := func(t *testing.T, seed uint64) { streams += streamSchedule(t, seed) }

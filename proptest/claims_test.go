@@ -10,11 +10,13 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/internal/test/queues"
 	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestClaimsKeepTheirLaws creates, claims and cancels runs at random, while hosts die and the leader changes. Three complete
 // nodes run in virtual time. Package queues has the laws.
 func TestClaimsKeepTheirLaws(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, seed := range seeds(1, 60) {
 		schedule(t, seed, claimSchedule)

@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/raftlog/damage"
 )
@@ -45,6 +46,7 @@ func (m *mutant) ApplyBatch(logs []*raft.Log) []any {
 // TestDivergenceIsCaught makes a small change to the state of one node, the leader or a follower. That node
 // must stop and report the reason. The other nodes must continue.
 func TestDivergenceIsCaught(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, alter := range map[string]func(*event.Entry){
 		"a byte of an event": func(e *event.Entry) {

@@ -13,6 +13,7 @@ var schedules = flag.Int("schedules", 0, "how many fault schedules each cluster 
 
 func TestMain(m *testing.M) {
 	tier.Checks(40) // each case opens a state machine or a cluster
+	tier.FilesInMemory()
 	m.Run()
 }
 

@@ -9,11 +9,13 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestPurgeThroughLeaderChanges: one leader dies and the next one is disconnected while runs are purged. At
 // the end, exactly the requested runs remain, on every node. No open run was deleted.
 func TestPurgeThroughLeaderChanges(t *testing.T) {
+	tier.Long(t)
 	testcluster.Run(t, func(t *testing.T, c *testcluster.Cluster) {
 		const runs, kept = 900, 7
 		for i := 0; i < runs; i += 100 {

@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/agentrun"
 	"github.com/runlog/runlog/internal/test/testcluster"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // takeoverLease is longer than any single fault plus the time to reach another node. So a living host can
@@ -34,6 +35,7 @@ var takeovers struct{ runs, continued, replayed, open, writing, stolen, fenced, 
 //   - A run without its host can be taken over, or ends exactly once when its lease has expired. Neither happens to a run
 //     whose host lives.
 func TestTakeoverUnseen(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	all := seeds(2, 50)
 	for _, seed := range all {

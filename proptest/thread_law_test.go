@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // threadModel is a simple version of a thread that ignores speed. It has the runs in the order of their
@@ -303,6 +304,7 @@ func (l *threadLaw) replay(t *rapid.T) {
 // without gaps, and a reader gets each run once. An interrupt has at most one answer at a time. The changes
 // depend only on the log.
 func TestThreadLaw(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		l := &threadLaw{m: memory(t), model: &threadModel{asked: map[string]*modelInterrupt{}}}

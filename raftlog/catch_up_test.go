@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // restoreTime is how long slowState needs to install a snapshot. Raft allows ten seconds for one of this size.
@@ -110,6 +111,7 @@ func ready(n *Node) bool {
 }
 
 func TestOneSnapshotIsEnoughUnderLoad(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	whileCatchingUp(t, func(u *catchingUp) {
 		follower := u.nodes[u.follower]

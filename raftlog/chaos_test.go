@@ -28,6 +28,7 @@ type history struct {
 // outcome at most once, and a rejected one never. All nodes must have the same content. A linearizable read must see
 // everything that was acknowledged before it.
 func TestNothingIsLostOrDoubled(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, seed := range tier.Seeds(2, 30) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
@@ -42,6 +43,7 @@ func TestNothingIsLostOrDoubled(t *testing.T) {
 
 // The same holds while one election follows the other, single links fail, and the disks need time for each new term.
 func TestNothingIsLostInElections(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, seed := range tier.Seeds(2, 30) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/fabric"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // testNode is a node that can be restarted on its data.
@@ -79,7 +80,7 @@ func (c *cluster) start(i int) {
 	cfg := Config{
 		NodeID: n.id, Dir: filepath.Join(c.dir, n.id), HTTPAddr: n.id + ".http", State: n.fake,
 		Network: c.fabric.Join(raft.ServerAddress(n.id)), Fatal: func(err error) { n.fatal <- err },
-		Logger: slog.New(slog.NewTextHandler(c.logs, nil)),
+		Logger: slog.New(slog.NewTextHandler(c.logs, nil)), LogFileBytes: tier.LogFileBytes,
 	}
 	for _, m := range []string{"n1", "n2", "n3"} {
 		cfg.Bootstrap = append(cfg.Bootstrap, Member{ID: m, Raft: m, HTTP: m + ".http"})

@@ -48,6 +48,8 @@ type Config struct {
 	Bootstrap []Member
 	// LogStore is [logstore.WAL] (default) or [logstore.Bolt]. It never changes for Dir.
 	LogStore string
+	// LogFileBytes is the space that a [logstore.WAL] allocates for each file. The default is 64 MiB; tests use less.
+	LogFileBytes int
 	// State is the opened state machine. It is required. After a successful Open, the node owns and closes it.
 	State State
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/fabric"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // machines starts nodes with any addresses and lists, in virtual time.
@@ -42,7 +43,7 @@ func (m *machines) open(node string, list ...string) (*Node, error) {
 		m.disks[self.ID] = &fakeDisk{}
 	}
 	cfg := Config{
-		NodeID: self.ID, Dir: filepath.Join(m.dir, self.ID), State: openFake(m.disks[self.ID]),
+		NodeID: self.ID, Dir: filepath.Join(m.dir, self.ID), State: openFake(m.disks[self.ID]), LogFileBytes: tier.LogFileBytes,
 		Network: m.fabric.Join(raft.ServerAddress(self.Raft)), Fatal: func(err error) { m.fatal <- err },
 	}
 	for _, entry := range list {

@@ -174,7 +174,7 @@ func (n *Node) openFiles() (err error) {
 	if err != nil {
 		return err
 	}
-	n.stores, err = logstore.Open(dir, n.cfg.LogStore, n.logger)
+	n.stores, err = logstore.OpenSized(dir, n.cfg.LogStore, n.cfg.LogFileBytes, n.logger)
 	opened()
 	if err != nil {
 		return err

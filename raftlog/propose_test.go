@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // inBubble runs f with a new cluster in virtual time.
@@ -72,6 +73,7 @@ func stopAnswers(c *cluster, mark string) (release func()) {
 }
 
 func TestLeaderLostBetweenCommitAndAnswer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const mark = `{"mark":1}`
 	for _, via := range []string{"follower", "leader"} {

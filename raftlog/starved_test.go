@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // n3 has a longer log than n2, so only n3 can win. One election is enough.
@@ -46,6 +47,7 @@ func (s hugeState) Restore(rc io.ReadCloser) error {
 
 // Neither follower gets entries, but one of them gets a snapshot.
 func TestLeaderStaysDuringASnapshot(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	var messages filter
 	inBubble(t, func(id string, c *Config) {

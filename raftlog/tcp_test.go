@@ -15,6 +15,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
@@ -63,6 +64,7 @@ func TestOverTCP(t *testing.T) {
 }
 
 func TestSingleNodeAndItsMetrics(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	reg := prometheus.NewRegistry()
 	addr := freeAddr(t)

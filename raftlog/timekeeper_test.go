@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // wrongClocks has the error of each node's clock.
@@ -42,6 +43,7 @@ func (c *cluster) checkClocks(t *testing.T, when string, ahead time.Duration, no
 }
 
 func TestWrongClocksOfLeadersChangeNothing(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBubble(t, newWrongClocks(-time.Hour, time.Hour, 0).adjust, func(t *testing.T, c *cluster) {
 		for _, next := range []int{0, 1, 2, 1, 0} {

@@ -17,22 +17,23 @@ import (
 // apiConfig returns the configuration of a gateway that serves the node and its state, with every route. The
 // caller sets the other fields. State must be the one with which the node was opened.
 func apiConfig(node *raftlog.Node, state *fsm.Machine, archive *archive.Archive, security Security) gateway.Config {
+	read := reader{state, node}
 	return gateway.Config{
 		Log:           node,
 		Appender:      node,
-		Reader:        reader{state, node},
+		Reader:        read,
 		Cluster:       cluster{node, state, archive, security.required()},
 		Archive:       archive,
 		Leases:        leases{node, state},
 		Claims:        claims{node.Claims(), state},
-		Waits:         waits{state},
-		Threads:       threads{state},
-		Streams:       plainStreams{state},
+		Waits:         read,
+		Threads:       read,
+		Streams:       read,
 		Finder:        state,
 		Schedules:     state,
 		RunStreams:    state,
 		Subscriptions: subscriptions{state, node},
-		Keys:          keys{state, node},
+		Keys:          read,
 		MaxTails:      min(maxTails, openfiles.Own().Readers),
 	}
 }
@@ -40,16 +41,7 @@ func apiConfig(node *raftlog.Node, state *fsm.Machine, archive *archive.Archive,
 // maxTails is how many readers may wait for events at the same time, if the node may open enough files.
 const maxTails = 10_000
 
-// keys are the access keys in the state. The node asks the leader how old they can be.
-type keys struct {
-	*fsm.Machine
-	node *raftlog.Node
-}
-
-// KeyIndex returns the last log entry that changed a key.
-func (k keys) KeyIndex(ctx context.Context) (uint64, error) { return k.node.KeyIndex(ctx) }
-
-// reader reads runs from the state, and asks the node which leases end soon.
+// reader reads from the state. It asks the node which leases end soon, and how old the access keys can be.
 type reader struct {
 	*fsm.Machine
 	node *raftlog.Node
@@ -71,22 +63,22 @@ func (r reader) Runs(ctx context.Context, q event.RunQuery) ([]event.Run, string
 // Watch subscribes to a run.
 func (r reader) Watch(id event.RunID) gateway.Watch { return r.Machine.Watch(id) }
 
-// threads reads threads and the stream of changes from the state.
-type threads struct{ *fsm.Machine }
-
 // WatchThread subscribes to a thread.
-func (t threads) WatchThread(id event.ThreadID) gateway.Watch { return t.Machine.WatchThread(id) }
+func (r reader) WatchThread(id event.ThreadID) gateway.Watch { return r.Machine.WatchThread(id) }
 
 // WatchChanges subscribes to the stream of changes.
-func (t threads) WatchChanges() gateway.Watch { return t.Machine.WatchChanges() }
-
-// plainStreams reads plain streams from the state.
-type plainStreams struct{ *fsm.Machine }
+func (r reader) WatchChanges() gateway.Watch { return r.Machine.WatchChanges() }
 
 // WatchStream subscribes to a stream.
-func (s plainStreams) WatchStream(name event.StreamName) gateway.Watch {
-	return s.Machine.WatchStream(name)
+func (r reader) WatchStream(name event.StreamName) gateway.Watch {
+	return r.Machine.WatchStream(name)
 }
+
+// WatchWaits subscribes to the inboxes and calls of a thread.
+func (r reader) WatchWaits(id event.ThreadID) gateway.Watch { return r.Machine.WatchWaits(id) }
+
+// KeyIndex returns the last log entry that changed a key.
+func (r reader) KeyIndex(ctx context.Context) (uint64, error) { return r.node.KeyIndex(ctx) }
 
 // leases uses the node for the times of leases, which the leader decides, and the state for their holders.
 type leases struct {
@@ -121,12 +113,6 @@ type skips struct {
 	*raftlog.Skipper
 	*fsm.Machine
 }
-
-// waits reads inboxes and calls from the state.
-type waits struct{ *fsm.Machine }
-
-// WatchWaits subscribes to the inboxes and calls of a thread.
-func (w waits) WatchWaits(id event.ThreadID) gateway.Watch { return w.Machine.WatchWaits(id) }
 
 // subscriptions reads subscriptions from the state. The node says whether it must deliver their webhooks.
 type subscriptions struct {

@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // conformance/steps has the rules for a question that opens again. These tests are about what only Go has.
@@ -49,6 +50,7 @@ func (s *stage) loseInTool() {
 
 // Older programs call Tool for each id in CutOff, with a function that must not run.
 func TestProgramsThatReadCutOff(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []struct {
 		name, input string
 		oldRecords  []string

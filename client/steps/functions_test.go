@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestCancelWaitsWhileTheRunCannotBeRead(t *testing.T) {
@@ -39,6 +40,7 @@ func TestCancelWaitsWhileTheRunCannotBeRead(t *testing.T) {
 }
 
 func TestEndWaitsForAStepThatHasTimedOut(t *testing.T) {
+	tier.Long(t)
 	declined := errors.New("declined")
 	for _, c := range []struct {
 		end, on event.Status

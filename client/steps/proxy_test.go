@@ -17,6 +17,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // marked returns a text that the proxy of [stage.rejectMarked] rejects. The first request with it "stops" there, or
@@ -62,6 +63,7 @@ func (s *stage) rejectMarked() {
 }
 
 func TestAProxyRejectsAWriteThatMayBeStored(t *testing.T) {
+	tier.Long(t)
 	writes := map[string]func(context.Context, string) error{
 		"step": func(ctx context.Context, text string) error {
 			_, err := steps.Do(ctx, "work", returning(text, nil))
@@ -123,6 +125,7 @@ func TestAProxyRejectsTheStoredEndOfARun(t *testing.T) {
 }
 
 func TestAProxyBlocksAllCallsAfterALostAnswer(t *testing.T) {
+	tier.Long(t)
 	for blockedFor, want := range map[time.Duration]error{20 * time.Second: nil, time.Hour: client.ErrCallInDoubt} {
 		t.Run(blockedFor.String(), func(t *testing.T) {
 			onStage(t, func(s *stage) {

@@ -11,9 +11,11 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestCallerStaysAfterALargeReplay(t *testing.T) {
+	tier.Long(t)
 	for name, c := range map[string]struct {
 		steps       int
 		child, idle time.Duration

@@ -10,7 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/golang-lru/v2"
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/event"
@@ -71,7 +72,7 @@ type Checker struct {
 	node     atomic.Pointer[Node]
 	currency currency
 	now      func() time.Time
-	verified *lru.Cache[[sha256.Size]byte, *credential]
+	verified simplelru.LRUCache[[sha256.Size]byte, *credential]
 	lookups  *lookups
 	requests requests
 	streams  openStreams

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/memory"
@@ -39,8 +40,8 @@ type Finder struct {
 	runs     Runs
 	threads  Threads
 	seed     maphash.Seed
-	places   *lru.Cache[uint64, place]             // by the hash of thread and digest
-	searched *lru.Cache[event.RunID, event.Offset] // the first event that no search has read
+	places   simplelru.LRUCache[uint64, place]             // by the hash of thread and digest
+	searched simplelru.LRUCache[event.RunID, event.Offset] // the first event that no search has read
 }
 
 // place names an event.

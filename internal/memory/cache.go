@@ -22,7 +22,7 @@ type Cache[K comparable, V any] struct {
 	limit int
 
 	mu      sync.Mutex
-	entries *simplelru.LRU[K, sized[V]]
+	entries simplelru.LRUCache[K, sized[V]] // with the concrete type, each package that reaches a cache compiles it again
 	bytes   int
 }
 

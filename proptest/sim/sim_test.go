@@ -51,6 +51,7 @@ func TestSimulationOfJobs(t *testing.T) {
 }
 
 func playAll(t *testing.T, seeds []uint64, settingOf func(uint64) setting, wanted []situation) {
+	tier.Long(t)
 	seen := tally{wanted: wanted}
 	t.Cleanup(func() { t.Log(&seen) })
 	for _, seed := range seeds {

@@ -47,7 +47,7 @@ func (m *logModel) open(t *rapid.T) {
 		m.logs[0], err = openWAL(path, 2<<10, logger)
 	}
 	if err == nil {
-		m.logs[1], err = openLog(m.dir, Bolt, logger)
+		m.logs[1], err = openLog(m.dir, Bolt, 0, logger)
 	}
 	if err != nil {
 		t.Fatalf("open: %v", err)

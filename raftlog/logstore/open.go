@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -37,6 +38,11 @@ type Stores struct {
 // Open opens term and vote, and the log in the store that kind names, in dir. It creates what is missing. Close it
 // after Raft has ended.
 func Open(dir, kind string, logger *slog.Logger) (*Stores, error) {
+	return OpenSized(dir, kind, 0, logger)
+}
+
+// OpenSized is [Open] with the size of the new files of a [WAL]. 0 means 64 MiB.
+func OpenSized(dir, kind string, segmentBytes int, logger *slog.Logger) (*Stores, error) {
 	if err := durable.MakeDir(dir); err != nil {
 		return nil, fmt.Errorf("create raft directory: %w", err)
 	}
@@ -45,7 +51,7 @@ func Open(dir, kind string, logger *slog.Logger) (*Stores, error) {
 	if s.Votes, err = OpenVotes(dir); err != nil {
 		return nil, err
 	}
-	if s.Log, err = OpenLog(dir, kind, logger); err != nil {
+	if s.Log, err = openMarkedLog(dir, kind, segmentBytes, logger); err != nil {
 		return nil, err
 	}
 	if err := durable.SyncDir(dir); err != nil {
@@ -54,9 +60,14 @@ func Open(dir, kind string, logger *slog.Logger) (*Stores, error) {
 	return s, nil
 }
 
-// OpenLog opens only the log, with its mark. A panic counts as damage, because lengths are read from the files. So
-// does a memory fault, because bbolt maps its file, and that file may have been cut short.
-func OpenLog(dir, kind string, logger *slog.Logger) (c *Log, err error) {
+// OpenLog opens only the log, with its mark.
+func OpenLog(dir, kind string, logger *slog.Logger) (*Log, error) {
+	return openMarkedLog(dir, kind, 0, logger)
+}
+
+// openMarkedLog takes a panic for damage, because lengths are read from the files. The same holds for a memory fault, because
+// bbolt maps its file, and that file may have been cut short.
+func openMarkedLog(dir, kind string, segmentBytes int, logger *slog.Logger) (c *Log, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
@@ -67,7 +78,7 @@ func OpenLog(dir, kind string, logger *slog.Logger) (c *Log, err error) {
 	if err != nil {
 		return nil, err
 	}
-	log, err := openLog(dir, kind, logger)
+	log, err := openLog(dir, kind, segmentBytes, logger)
 	if err != nil {
 		return nil, errors.Join(logError(err), mark.close())
 	}
@@ -94,7 +105,7 @@ type closableLog interface {
 	files() []string                         // the paths that the next start needs
 }
 
-func openLog(dir, kind string, logger *slog.Logger) (closableLog, error) {
+func openLog(dir, kind string, segmentBytes int, logger *slog.Logger) (closableLog, error) {
 	if kind == Bolt {
 		return openBoltLog(dir)
 	}
@@ -102,7 +113,7 @@ func openLog(dir, kind string, logger *slog.Logger) (closableLog, error) {
 	if err := durable.MakeDir(path); err != nil {
 		return nil, fmt.Errorf("create log directory: %w", err)
 	}
-	return openWAL(path, wal.DefaultSegmentSize, logger)
+	return openWAL(path, cmp.Or(segmentBytes, wal.DefaultSegmentSize), logger)
 }
 
 // openWAL opens the log in raft-wal, with segments of that size. The directory must exist.

@@ -23,7 +23,7 @@ func (c *Cache) Reset() { c.transcripts = newThreadTranscripts(roomForLarge()) }
 // again, and between two reads only its newest run changes. So a read processes only the events since the last one.
 type threadTranscripts struct {
 	mu   sync.Mutex
-	byID *simplelru.LRU[transcriptKey, *threadTranscript]
+	byID simplelru.LRUCache[transcriptKey, *threadTranscript]
 	// Transcripts with many files have their own room, so that they do not displace all others.
 	usual, large room
 }

@@ -132,7 +132,7 @@ type purge struct {
 	unreadable []error
 	stale      [][]byte // outdated entries
 
-	interrupts *simplelru.LRU[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt] // the interrupts that were read
+	interrupts simplelru.LRUCache[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt] // the interrupts that were read
 }
 
 // searchedInterrupts is the number of threads whose interrupts one search remembers.

@@ -19,7 +19,7 @@ const cachedTallyBytes = 24 << 20
 // in the index instead.
 type tallyCache struct {
 	mu    sync.Mutex
-	runs  *simplelru.LRU[stored.StreamID, talliedRun]
+	runs  simplelru.LRUCache[stored.StreamID, talliedRun]
 	bytes int
 }
 

@@ -25,24 +25,24 @@ const (
 // Cache contains flushed state that is also in Badger. If something is removed from the cache, it is read again. The
 // cache never influences what Apply decides.
 type Cache struct {
-	names *lru.Cache[event.RunID, stored.NameEntry] // zero: the id is not in use
-	runs  *lru.Cache[stored.StreamID, *stored.Run]  // never changed after they are added
+	names simplelru.LRUCache[event.RunID, stored.NameEntry] // zero: the id is not in use
+	runs  simplelru.LRUCache[stored.StreamID, *stored.Run]  // never changed after they are added
 
-	streamNames *lru.Cache[event.StreamName, stored.NameEntry]
-	streams     *lru.Cache[stored.StreamID, *stored.Stream] // never changed after they are added
-	Threads     *lru.Cache[stored.Fingerprint, stored.ThreadHead]
-	places      *lru.Cache[stored.Place, stored.Placed]
+	streamNames simplelru.LRUCache[event.StreamName, stored.NameEntry]
+	streams     simplelru.LRUCache[stored.StreamID, *stored.Stream] // never changed after they are added
+	Threads     simplelru.LRUCache[stored.Fingerprint, stored.ThreadHead]
+	places      simplelru.LRUCache[stored.Place, stored.Placed]
 
 	// Terminals has the last events of ended runs. They never change, so readers add them without the lock. A reader asks only
 	// for a run whose head it has found, so those of deleted runs can stay.
 	Terminals *memory.Cache[stored.StreamID, []byte]
 
 	// Only the FSM goroutine uses these. Each set is complete and includes the overlays.
-	used      *simplelru.LRU[stored.StreamID, *stored.HashSet[event.IDHash]]
+	used      simplelru.LRUCache[stored.StreamID, *stored.HashSet[event.IDHash]]
 	usedIDs   int
-	producers *simplelru.LRU[stored.StreamID, map[event.ProducerID]*stored.Producer]
+	producers simplelru.LRUCache[stored.StreamID, map[event.ProducerID]*stored.Producer]
 
-	interrupts *simplelru.LRU[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt]
+	interrupts simplelru.LRUCache[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt]
 }
 
 func newCache() *Cache {

@@ -2,7 +2,7 @@ package state
 
 import (
 	"github.com/dgraph-io/badger/v4"
-	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
@@ -12,9 +12,9 @@ import (
 
 const CachedRuns = cachedRuns
 
-func (c *Cache) Names() *lru.Cache[event.RunID, stored.NameEntry] { return c.names }
+func (c *Cache) Names() simplelru.LRUCache[event.RunID, stored.NameEntry] { return c.names }
 
-func (c *Cache) Runs() *lru.Cache[stored.StreamID, *stored.Run] { return c.runs }
+func (c *Cache) Runs() simplelru.LRUCache[stored.StreamID, *stored.Run] { return c.runs }
 
 func (s *State) Names() *stored.NameIndex { return &s.names }
 

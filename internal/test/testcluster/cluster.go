@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/internal/test/fabric"
 	"github.com/runlog/runlog/internal/test/pipes"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
 )
@@ -85,6 +86,7 @@ func (c *Cluster) Open(i int) {
 		ID: id(i), Dir: c.Dir(i), HTTPAddr: id(i) + ".http", RaftAddr: id(i),
 		Security: server.Security{Insecure: true}, Network: c.Fabric.Join(addr(i)), Listener: port,
 		AdjustLog: func(cfg *raftlog.Config) {
+			cfg.LogFileBytes = tier.LogFileBytes
 			cfg.Fatal = func(err error) { c.t.Errorf("%s: fatal: %v", id(i), err) }
 		},
 	}

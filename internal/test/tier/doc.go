@@ -1,6 +1,6 @@
 // Package tier lets a test choose its sizes and seeds by the tier in which it runs.
 //
-//   - go test ./... runs the quick tests.
+//   - go test ./... runs the quick tests. With -short, it leaves out those that are [Long].
 //   - make e2e runs the tests in files with the build tag e2e.
 //   - make soak runs both kinds with the build tag soak: with many fresh seeds and long loads.
 package tier

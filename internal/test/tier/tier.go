@@ -6,6 +6,10 @@ import (
 	"strconv"
 )
 
+// LogFileBytes is the size of the log's files for a node in the test's process. To allocate the usual size takes longer than
+// many tests. make soak uses the usual size.
+var LogFileBytes = Pick(4<<20, 0)
+
 // Pick returns soak in make soak, and usual in the other tiers.
 func Pick[T any](usual, soak T) T {
 	if Soak {

@@ -1,0 +1,12 @@
+package backup
+
+import (
+	"testing"
+
+	"github.com/runlog/runlog/internal/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.FilesInMemory()
+	m.Run()
+}

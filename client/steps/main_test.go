@@ -1,0 +1,12 @@
+package steps_test
+
+import (
+	"testing"
+
+	"github.com/runlog/runlog/internal/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.FilesInMemory()
+	m.Run()
+}

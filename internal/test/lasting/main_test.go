@@ -1,0 +1,14 @@
+//go:build e2e || soak
+
+package lasting
+
+import (
+	"testing"
+
+	"github.com/runlog/runlog/internal/test/tier"
+)
+
+func TestMain(m *testing.M) {
+	tier.FilesInMemory()
+	m.Run()
+}
