@@ -8,7 +8,7 @@ import { startCluster, until } from "./stage.js";
 it("the package sends its level, and a page on another origin needs no header for it", async (t) => {
   const cluster = await startCluster({ single: true });
   t.after(() => cluster.stop());
-  await until("the level of the package", async () => (await (await fetch(`${cluster.url}/v1/cluster`)).json()).level === packageLevel);
+  await until("the level of the package", async () => (await (await fetch(`${cluster.urls[0]}/v1/cluster`)).json()).level === packageLevel);
   /** @type {Request[]} */
   const sent = [];
   const log = runlog(cluster.urls, {
@@ -17,7 +17,7 @@ it("the package sends its level, and a page on another origin needs no header fo
       return fetch(url, init);
     },
   });
-  const { runId } = await log.ask("hello");
+  const { runId } = await log.ask({});
   assert.equal(sent[0].headers.get("Runlog-Client-Level"), String(packageLevel));
 
   Reflect.set(globalThis, "location", new URL("https://app.example"));

@@ -102,7 +102,7 @@ func TestUpgradeKeepsTheSummariesOfOpenRuns(t *testing.T) {
 	t.Parallel()
 	g := prepareGroup(t, t.TempDir(), 1)
 	node := g.Nodes[0]
-	node.Binary = localnode.BinaryAt(t, "e8ab2fd2")
+	node.Binary = release.Binary(t, event.LevelLifetimes)
 	g.Start()
 	await.Equal(t, "the old level", uint64(event.LevelLifetimes), func() uint64 { return clusterOf(g).Level })
 	begin := func(run event.RunID) {

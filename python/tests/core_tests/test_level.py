@@ -1,9 +1,9 @@
 """The package tells a node its level, so that the node need not guess its version."""
 
-from cluster import Cluster
 from proxy import proxy
 
 import runlog
+from cluster import Cluster
 
 
 async def test_requests_have_the_level_of_the_nodes(cluster: Cluster) -> None:
