@@ -3325,7 +3325,7 @@ components:
           enum: [run_not_found, run_deleted, epoch_required, fenced, run_ended, offset_conflict, producer_gap,
             producer_fenced, producer_conflict, too_many_producers, invalid_event, run_exists, thread_busy, not_ready, queue_full,
             precondition_failed, not_retryable, thread_not_found, schedule_not_found,
-            lease_held, diverged, stale_verdict, stale_review, run_active, too_large, offset_out_of_range, interrupt_not_pending, changes_gone, origin_refused, thread_purged, bad_request, not_found,
+            lease_held, diverged, stale_verdict, run_active, too_large, offset_out_of_range, interrupt_not_pending, changes_gone, origin_refused, thread_purged, bad_request, not_found,
             method_not_allowed, unsupported_media_type, overloaded, no_space, unavailable, outcome_unknown, internal,
             stream_not_found, stream_gone, stream_exists, stream_closed, content_type_conflict, stream_seq_conflict,
             producer_reset, fork_source, fork_offset, stream_name_taken, fork_source_gone, subscription_not_found,

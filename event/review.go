@@ -17,16 +17,23 @@ const AskedByKey = "runlog.askedBy"
 // review of answers also counts the runs that have ended.
 type Review uint64
 
-// ListsCalls reports whether an event can put whole calls into a transcript: a MESSAGES_SNAPSHOT, or a RUN_STARTED whose messages
-// have calls. Apply uses it, so the rules must not change.
+// ListsCalls reports whether an event can put whole calls into a transcript: a MESSAGES_SNAPSHOT, a RUN_STARTED whose messages
+// have calls, or a [TakeRecord], whose messages follow it. Apply uses it, so the rules must not change.
 func ListsCalls(e *Event) bool {
-	return e.Header.Type == TypeMessagesSnapshot || e.Header.Type == TypeRunStarted && inputHasCalls(e.Raw)
+	return ListsMessages(e) && (e.Header.Type != TypeRunStarted || inputHasCalls(e.Raw))
+}
+
+// ListsMessages is the part of [ListsCalls] that reads no large event.
+func ListsMessages(e *Event) bool {
+	_, takes := Takes(e)
+	return takes || e.Header.Type == TypeMessagesSnapshot || e.Header.Type == TypeRunStarted
 }
 
 func inputHasCalls(started []byte) bool {
 	list := scan.Elements(scan.Member(scan.Member(bareOf(started), "input"), "messages"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		if scan.Member(v, "toolCalls") != nil {
+		calls := scan.Elements(scan.Member(v, "toolCalls"))
+		if _, has := calls.Next(); has {
 			return true
 		}
 	}

@@ -63,7 +63,7 @@ func situations(t tb) []situation {
 	reviewed := event.CreateRun{Run: "answer", Thread: "t", Started: approves("q")}
 	reviewed.Started.Header.Dialogue.Review = 1
 	const listsCalls = `{"type":"MESSAGES_SNAPSHOT","messages":[]}`
-	const bringsCalls = `{"type":"RUN_STARTED","threadId":"t","input":{"messages":[{"id":"m","role":"assistant","toolCalls":[]}]}}`
+	const bringsCalls = `{"type":"RUN_STARTED","threadId":"t","input":{"messages":[{"id":"m","role":"assistant","toolCalls":[{"id":"c","type":"function","function":{"name":"pay","arguments":""}}]}]}}`
 	reviewedList := batch(t, "later", listsCalls)
 	reviewedList.Events[0].Header.CallsReview = 1
 

@@ -239,7 +239,7 @@ func TestReviewsEndInAThreadThatAlwaysChanges(t *testing.T) {
 	h = start(t, func(c *Config) { c.Reader = overtakenReader{c.Reader, snapshot} })
 	h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
 	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
-	h.has(h.must(503, "POST", "/v1/runs", answerIn("t", approved)), "code", `"stale_review"`)
+	h.has(h.must(503, "POST", "/v1/runs", answerIn("t", approved)), "code", `"unavailable"`)
 }
 
 // lateApprovalReader calls a function after each search for approvals.
@@ -264,7 +264,7 @@ func TestApprovalOvertakesASnapshot(t *testing.T) {
 		},
 		"stream of appends": func(h *harness) {
 			s := h.appendStream()
-			for _, want := range []string{`"status":503`, "may not change"} {
+			for _, want := range []string{`"code":"unavailable"`, "may not change"} {
 				s.send(turnLine("second", refundSnapshot("c", 900)))
 				s.expect("second", want)
 			}
@@ -290,5 +290,19 @@ func TestQueuedMessageCannotReplaceACall(t *testing.T) {
 		h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
 		h.must(201, "POST", "/v1/runs", `{"threadId":"t","onBusy":"enqueue","input":{`+refundMessages("other", euros)+`}}`)
 		h.must(status, "POST", "/v1/runs", answerIn("t", approved))
+	}
+}
+
+func TestTakenMessageCannotReplaceACall(t *testing.T) {
+	t.Parallel()
+	for euros, status := range map[int]int{900: 422, 5: 200} {
+		h := start(t)
+		h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+		h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
+		h.must(201, "POST", "/v1/runs", answerIn("t", approved))
+		messages := "{" + refundMessages("other", euros) + "}"
+		h.must(201, "POST", "/v1/runs", `{"threadId":"t","onBusy":"enqueue","input":`+messages+"}")
+		taken := `{"type":"CUSTOM","name":"runlog.taken","value":` + messages + "}"
+		h.must(status, "POST", "/v1/runs/second/events", list(string(event.TakeRecord(3)), taken))
 	}
 }

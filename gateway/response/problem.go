@@ -71,7 +71,6 @@ var problems = map[string]problemKind{
 	event.CodeRunActive:           {status: 409, title: "The run has not ended"},
 	event.CodeDiverged:            {status: 409, title: "The replay differs from the log"},
 	event.CodeStaleVerdict:        {status: 409, title: "The run has changed"}, // only for the lessor's proposals, never for a client
-	event.CodeStaleReview:         {status: 503, title: "The thread has changed", retry: true},
 	event.CodeInterruptNotPending: {status: 409, title: "The interrupt was answered or replaced"},
 	event.CodeTooLarge:            {status: 413, title: "Too large"},
 	event.CodeOffsetOutOfRange:    {status: 416, title: "Beyond the tail"},
@@ -240,6 +239,8 @@ func find(err error) Problem {
 		return NewProblem(event.CodeArchiveUnavailable, event.ErrArchiveMisplaced.Error(), nil) // err has the bucket's URL
 	case errors.As(err, &rival) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
 		return NewProblem(CodeUnavailable, rival.Error(), nil)
+	case errors.Is(err, event.ErrStaleReview) && !errors.Is(err, raftlog.ErrOutcomeUnknown):
+		return NewProblem(CodeUnavailable, event.ErrStaleReview.Error(), nil) // clients repeat no rejected request
 	case errors.As(err, &member):
 		return NewProblem(member.Code, member.Reason, nil)
 	case errors.As(err, &refusal) && !errors.Is(err, raftlog.ErrOutcomeUnknown):

@@ -27,6 +27,9 @@ func TestEveryRefusalHasAProblem(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := ProblemOf(fmt.Errorf("append run r: %w", want))
+		if code == event.CodeStaleReview && p.Code == CodeUnavailable { // it stays between the nodes
+			continue
+		}
 		kind, known := problems[code]
 		if p.Code != code || !known {
 			t.Errorf("%s: problem %+v, in the table: %v", code, p, known)

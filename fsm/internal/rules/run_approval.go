@@ -25,7 +25,7 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 		}
 	}
 	for n := range events {
-		if e := &events[n]; startsCall(e) || e.Header.Dialogue != nil || mayListCalls(e) {
+		if e := &events[n]; startsCall(e) || e.Header.Dialogue != nil || event.ListsMessages(e) {
 			return checkAnswersBehind(tx, r, events)
 		}
 	}
@@ -36,18 +36,13 @@ func startsCall(e *event.Event) bool {
 	return e.Header.Type == event.TypeToolCallStart || e.Header.Type == event.TypeToolCallChunk
 }
 
-// mayListCalls is a cheap test before [event.ListsCalls].
-func mayListCalls(e *event.Event) bool {
-	return e.Header.Type == event.TypeMessagesSnapshot || e.Header.Type == event.TypeRunStarted
-}
-
 // countCallLists makes the reviews of answers outdated if events list calls.
 func countCallLists(tx *transaction, r *stored.Run, events []event.Event) error {
 	if tx.level < event.LevelConversations {
 		return nil
 	}
 	for n := range events {
-		if !mayListCalls(&events[n]) {
+		if !event.ListsMessages(&events[n]) {
 			continue
 		}
 		if head, err := tx.state.FindThread(r.Thread); err != nil || head.Interrupts == 0 {
