@@ -5,6 +5,7 @@
 #   scripts/check.sh HEAD~3    what differs from another commit
 #
 # A Go file gets the tests of its package. A file in JavaScript or Python gets the tests that have its name, or its folder's name.
+# If there is none, it gets a general test of its package.
 set -euo pipefail
 shopt -s nullglob
 cd "$(dirname "$0")/.."
@@ -63,27 +64,36 @@ plan_go() { # file
 }
 
 plan_javascript() { # file, the suite that lints it
-  local name folder test
+  local name folder test tests
   name=$(basename "${1%%.*}") folder=$(basename "$(dirname "$1")")
   plan lint_suite "$2"
   [[ ! $2 =~ ^(host|models|tanstack)$ ]] || plan lint_suite js
-  for test in {js/tests,"conformance/$2"}/{"$name","$folder"}.test.*js; do
-    [[ $test = js/* && $2 != js ]] || plan test_javascript "$test"
-  done
+  tests=("conformance/$2"/{"$name","$folder"}.test.*js)
+  [ "$2" != js ] || tests+=(js/tests/{"$name","$folder"}.test.*js)
+  if [ ${#tests[@]} = 0 ]; then
+    case $1 in
+    js/*) tests=(js/tests/steps.test.js) ;;
+    ui/*) tests=(conformance/page/host.test.js) ;;
+    *) echo "no short test for $1: use conformance/run $2" && return ;;
+    esac
+  fi
+  for test in "${tests[@]}"; do plan test_javascript "$test"; done
 }
 
 plan_python() { # file
-  local name folder test environment=openai-agents suite=core
+  local name folder test environment=openai-agents suite=core general=steps
   name=$(basename "$1" .py) folder=$(basename "$(dirname "$1")")
   name=${name#test}
   case $1 in
-  */langgraph*) environment=langgraph suite=langgraph ;;
-  */models*) environment=models suite=models ;;
-  */openai_agents*) suite=openai_agents ;;
+  */langgraph*) environment=langgraph suite=langgraph general=invoke ;;
+  */models*) environment=models suite=models general=requests ;;
+  */openai_agents*) suite=openai_agents general=agents ;;
   esac
   plan python/check lint
-  for test in "tests/${suite}_tests"/test_{"${name#_}","${folder#_}"}.py; do
-    [ ! -f "python/$test" ] || plan python/check "$environment" pytest --quiet "$test"
+  for test in "tests/${suite}_tests"/test_{"${name#_}","${folder#_}","$general"}.py; do
+    [ -f "python/$test" ] || continue
+    plan python/check "$environment" pytest --quiet "$test"
+    return
   done
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/internal/summary"
 	"github.com/runlog/runlog/gateway/known"
+	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/memory"
 	"github.com/runlog/runlog/projection"
@@ -70,7 +71,7 @@ func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
 // loses a document's URL and a picture's id when it converts a prompt for OpenAI Agents.
 func isOfJavaScript(r *http.Request) bool {
 	query := r.URL.Query()
-	return query.Has("known") && query.Has("attachmentMark") && r.UserAgent() != "runlog-python"
+	return request.ClientLevel(r) == 0 && query.Has("known") && query.Has("attachmentMark") && r.UserAgent() != "runlog-python"
 }
 
 // getPrompt is GET /v1/threads/{threadId}/prompt. It returns the conversation up to the question of a run, for a model.

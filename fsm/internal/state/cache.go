@@ -24,7 +24,10 @@ const (
 
 // Cache contains flushed state that is also in Badger. If something is removed from the cache, it is read again. The
 // cache never influences what Apply decides.
+//
+// The fields are interfaces. With the concrete types, each package that imports this one would compile them again.
 type Cache struct {
+	// Readers use these, too. So they come from lru.New, which adds a lock.
 	names simplelru.LRUCache[event.RunID, stored.NameEntry] // zero: the id is not in use
 	runs  simplelru.LRUCache[stored.StreamID, *stored.Run]  // never changed after they are added
 
