@@ -52,4 +52,14 @@ export const differences = [
     proof: [{ action: "send" }, { action: "edit with a new id" }],
     notDrawn: ["edit with a new id", "older version"],
   },
+  {
+    when: "with `fromPage`, the message before the new one is not in the log, for example after a rejected edit", // no request is rejected
+    result: "The new message follows the newest branch, so the model still gets the replaced messages. Remove a rejected message from the list",
+    only: ["useChat with fromPage", "assistant-ui"],
+  },
+  {
+    when: "another tab has edited the chat, and this tab sends a new message", // `User` has one tab
+    result: "The message follows the newest branch, which this tab shows after a reload",
+    only: ["TanStack AI", "AG-UI"],
+  },
 ];
