@@ -1,12 +1,15 @@
 package appends
 
 import (
+	"bytes"
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
@@ -31,14 +34,48 @@ const maxNameBytes = 256
 
 // parse reads the line with this number. Like the headers of a single append, the members say which append this is. If
 // there is an error, the line has at least its name.
-func (api *API) parse(text []byte, number int) (*line, error) {
+func (api *API) parse(t text, number int) (*line, error) {
+	if rest, events := cutEvents(t.bytes); events != nil {
+		if t.free == nil {
+			events = bytes.Clone(events)
+		}
+		if l, _, err := parseMembers(rest, number); err == nil && api.fill(&l.Batch, events) == nil {
+			l.size = len(t.bytes)
+			return l, nil
+		}
+		// A wrong line is read again as a whole, so that its error does not depend on its length.
+	}
+	l, events, err := parseMembers(t.bytes, number)
+	if err != nil {
+		return l, err
+	}
+	return l, api.fill(&l.Batch, events)
+}
+
+// longLineBytes is the length from which it pays to check and copy the events of a line only once.
+const longLineBytes = 2 << 10
+
+// cutEvents returns a long line with an empty array in the place of its events, and these. It returns nil for other lines.
+func cutEvents(text []byte) (rest, events []byte) {
+	if len(text) < longLineBytes {
+		return nil, nil
+	}
+	if events = scan.Member(text, "events"); !scan.IsArray(events) {
+		return nil, nil
+	}
+	at := scan.Offset(text, events)
+	return slices.Concat(text[:at], []byte("[]"), text[at+len(events):]), events
+}
+
+// parseMembers returns a line without its events, and a copy of their JSON.
+func parseMembers(text []byte, number int) (*line, []byte, error) {
 	l := &line{name: strconv.AppendInt([]byte(`"line":`), int64(number), 10), size: len(text)}
 	o, err := request.ParseObject(text)
 	if errors.Is(err, request.ErrNoObject) || errors.Is(err, request.ErrNoJSON) {
 		err = response.Invalid("body", "", "must have one complete JSON object on each line, and this line is none")
 	}
 	if err != nil {
-		return l, err
+		return l, nil, err
 	}
 	if id, sent := o.Get("id"); sent {
 		if id.Type != gjson.String && id.Type != gjson.Number || len(id.Raw) > maxNameBytes {
@@ -53,10 +90,7 @@ func (api *API) parse(text []byte, number int) (*line, error) {
 	l.Expect = (*event.Offset)(o.Natural("expectedOffset"))
 	l.Producer = producerOf(o)
 	events := o.Raw("events", func(v gjson.Result) bool { return v.IsArray() }, "an array of events")
-	if o.Err != nil {
-		return l, o.Err
-	}
-	return l, api.fill(&l.Batch, events)
+	return l, events, o.Err
 }
 
 // producerOf reads the three members about the producer. A line has all of them or none.

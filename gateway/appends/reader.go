@@ -19,11 +19,12 @@ type lineReader struct {
 	from, to int    // the part of the next line that has arrived
 	free     func() // returns the memory of a large line to its budget; nil: buf is small
 	skipping error  // the rest of the line is ignored because of this error
+	last     int    // the length of the last line
 }
 
 // text is a line as it was sent, without its line break.
 type text struct {
-	bytes []byte // valid until the next call of read
+	bytes []byte // valid until the next call of read. With free, they stay valid
 	free  func() // can be nil
 	err   error  // the line could not be read
 }
@@ -60,7 +61,7 @@ func (r *lineReader) read(lines []text) ([]text, error) {
 // take returns the line that has arrived.
 func (r *lineReader) take() text {
 	t := text{bytes.TrimSpace(r.buf[r.from:r.to]), r.free, r.skipping}
-	r.free, r.skipping = nil, nil
+	r.free, r.skipping, r.last = nil, nil, r.to-r.from
 	return t
 }
 
@@ -81,6 +82,9 @@ func (r *lineReader) makeRoom() {
 	size := smallBytes
 	if len(have) >= smallBytes {
 		size = min(2*len(have), maxLineBytes+1)
+		if len(have) <= r.last && r.last <= event.MaxBatchBytes { // lines are often alike, and each step is a copy
+			size = r.last + r.last/16
+		}
 		r.release()
 		free, err := request.TakeRoom(r.ctx, size)
 		if r.free = free; err != nil {

@@ -240,7 +240,7 @@ func (s *stream) take(texts []text, number int) {
 		if number+i == 1 && t.err == nil {
 			t.bytes, t.err = request.JSONText(t.bytes)
 		}
-		l, err := s.api.parse(t.bytes, number+i)
+		l, err := s.api.parse(t, number+i)
 		l.free = t.free
 		if t.err != nil {
 			err = t.err
