@@ -1,7 +1,6 @@
 package event
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/runlog/runlog/event/scan"
@@ -94,11 +93,11 @@ func member(object []byte, want string) (found []byte) {
 // mayNameStepRecord is a quick test that almost all other events fail: the text has the end of [StepRecordSource], or an
 // escape that can stand for one of its characters.
 func mayNameStepRecord(raw []byte) bool {
-	if bytes.Contains(raw, []byte(".record")) {
+	if scan.Index(raw, ".record") >= 0 {
 		return true
 	}
 	for {
-		i := bytes.Index(raw, []byte(`\u00`))
+		i := scan.Index(raw, `\u00`)
 		if i < 0 || i+4 >= len(raw) {
 			return false
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/gzhttp"
+	"github.com/klauspost/compress/gzip"
 
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/request"
@@ -14,6 +15,7 @@ import (
 func compress(next http.Handler) (http.Handler, error) {
 	wrap, err := gzhttp.NewWrapper(
 		gzhttp.EnableZstd(true),
+		gzhttp.CompressionLevel(gzip.BestSpeed),
 		gzhttp.SuffixETag(request.CompressedETag), // a compressed answer needs its own strong ETag
 	)
 	if err != nil {

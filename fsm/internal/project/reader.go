@@ -103,7 +103,7 @@ func (rd *ProjectionReader) foldRun(ctx context.Context, s *state.RunRead, kind 
 		}
 		fold.Apply(r)
 		far += len(r.Raw)
-		if far >= max(rd.checkpoints.every, fold.Size()) {
+		if far >= max(rd.checkpoints.every, 2*fold.Size()) { // a copy of tool results is no faster to read than their events
 			rd.checkpoints.leave(s, kind, r.Offset+1, fold)
 			far = 0
 		}

@@ -2,6 +2,7 @@ package read
 
 import (
 	"context"
+	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -91,6 +92,9 @@ func fillTerminal(v *event.Run, raw []byte) {
 	v.Error, v.Outcome, v.Usage, v.Result = projection.Terminal(raw)
 }
 
+// A page with more than fewRecords gets room for up to manyRecords at once. Otherwise a page of tokens would be copied many times.
+const fewRecords, manyRecords = 16, 4096
+
 func pageOf(ctx context.Context, s *state.RunRead, from event.Offset, maxRecords, maxBytes int, each eacher) (event.Page, error) {
 	tail := s.Run.Tail
 	if from > tail {
@@ -98,6 +102,10 @@ func pageOf(ctx context.Context, s *state.RunRead, from event.Offset, maxRecords
 	}
 	page := event.Page{Tail: tail, Ended: s.Run.Ended()}
 	err := each(ctx, from, func(r event.Record) bool {
+		if len(page.Records) == fewRecords {
+			expected := min(int(tail-r.Offset), maxRecords, maxBytes/max(len(r.Raw), 1)+1, manyRecords)
+			page.Records = slices.Grow(page.Records, expected)
+		}
 		page.Records = append(page.Records, r)
 		maxRecords--
 		maxBytes -= len(r.Raw)
