@@ -35,7 +35,7 @@ bench: ## run the Go benchmarks ten times, for benchstat
 bench-compare: ## compare the Go benchmarks of two commits (BASE=main NEW=HEAD BENCH=. PKG=./event)
 	./scripts/bench-compare.sh -b '$(or $(BENCH),.)' -p '$(PKG)' $(or $(BASE),main) $(or $(NEW),HEAD)
 
-bench-peers: ## compare chats and appends with NATS JetStream and etcd, and rewrite the tables in docs (ROUNDS=3 LONG=10m)
+bench-peers: ## compare chats, appends and reads with NATS JetStream and etcd, and rewrite the tables in docs (ROUNDS=3 LONG=10m)
 	cd bench/peers && go run . -most -rounds $(or $(ROUNDS),3) -long $(or $(LONG),0) -write ../../docs/reference/performance.md
 
 bench-steps: ## compare steps from JavaScript and Python with Restate and DBOS, and rewrite the table in docs (ROUNDS=3)

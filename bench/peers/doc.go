@@ -1,9 +1,9 @@
 // Command peers compares runlog with NATS JetStream and etcd on this machine. It is a module of its own, so that runlog does
 // not depend on these servers.
 //
-//	go run . [-rounds N] [-chats N,…] [-most] [-writers N,…] [-sizes BYTES,…] [-duration D] [-long D] [-results FILE] [-write PAGE]
+//	go run . [-rounds N] [-chats N,…] [-most] [-writers N,…] [-sizes BYTES,…] [-reads=false] [-duration D] [-long D] [-results FILE] [-write PAGE]
 //
-// It measures three loads: chats with live readers, small appends, and large events. An empty list leaves a load out.
+// It measures four loads: chats with live readers, small appends, large events, and reads. An empty list leaves a load out.
 //
 // Each measurement starts three new processes of one system on free loopback ports, and nothing else runs meanwhile. All
 // systems have an event on disk on a majority before they acknowledge it.

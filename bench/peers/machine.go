@@ -49,10 +49,10 @@ func (m *machine) measure(ctx context.Context, system string, w workload) (p poi
 	}
 	defer os.RemoveAll(data)
 	switch system {
-	case post, stream:
+	case post, stream, tail:
 		p, err = m.measureRunlog(ctx, data, system, w)
-	case nats:
-		p, err = measureNATS(ctx, data, w)
+	case nats, natsConsumer, natsDirect:
+		p, err = measureNATS(ctx, data, system, w)
 	case etcd:
 		p, err = measureEtcd(ctx, data, w)
 	}
@@ -97,6 +97,12 @@ func (m *machine) measureRunlog(ctx context.Context, data, system string, w work
 		return p, fmt.Errorf("switch the archive off: %w: %s", err, said)
 	}
 	switch {
+	case w.Read != "":
+		s, err := newTailReads(ctx, nodes)
+		if err != nil {
+			return p, err
+		}
+		return runReads(ctx, s, w, started.busy)
 	case w.Chats == 0:
 		return m.benchAppend(ctx, nodes[0], system, w)
 	case system == post:

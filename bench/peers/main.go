@@ -39,7 +39,7 @@ type options struct {
 	rounds                int
 	duration, long        time.Duration
 	chats, writers, sizes numbers
-	most                  bool
+	most, reads           bool
 	binary                string
 	results, page         string
 }
@@ -72,6 +72,7 @@ func parse() (options, error) {
 	flag.BoolVar(&o.most, "most", false, "also search once for the most chats with a p99 below "+fluent.String())
 	flag.Var(&o.writers, "writers", "numbers of writers of small events")
 	flag.Var(&o.sizes, "sizes", "sizes of large events, in bytes")
+	flag.BoolVar(&o.reads, "reads", true, "measure replays and live readers")
 	flag.StringVar(&o.binary, "runlog", "", "binary of runlog. Default: it is built")
 	flag.StringVar(&o.results, "results", "", "file that keeps the measurements: new ones are added to it, and the tables have all of them")
 	flag.StringVar(&o.page, "write", "", "Markdown page in which the measured tables are replaced")
@@ -99,6 +100,11 @@ func (o options) workloads() (all []workload) {
 		}
 		for _, size := range o.sizes {
 			all = append(all, workload{Duration: o.duration, Writers: largeWriters, Size: size})
+		}
+		if o.reads {
+			for _, name := range readCases {
+				all = append(all, workload{Duration: o.duration, Read: name})
+			}
 		}
 	}
 	if o.long > 0 {

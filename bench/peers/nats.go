@@ -37,7 +37,7 @@ cluster { name: peers, listen: "127.0.0.1:%d", routes: ["nats://127.0.0.1:%d", "
 `
 
 // measureNATS measures one JetStream stream with three replicas. Each writer has its own subject.
-func measureNATS(ctx context.Context, dir string, w workload) (point, error) {
+func measureNATS(ctx context.Context, dir, system string, w workload) (point, error) {
 	ports, err := freePorts(2, 3)
 	if err != nil {
 		return point{}, err
@@ -65,6 +65,13 @@ func measureNATS(ctx context.Context, dir string, w workload) (point, error) {
 		return runChats(ctx, clients, w.Chats, w.Duration, nodes.busy)
 	}
 	defer clients.close()
+	if w.Read != "" {
+		s, err := newNATSReads(ctx, clients, leader, system)
+		if err != nil {
+			return point{}, err
+		}
+		return runReads(ctx, s, w, nodes.busy)
+	}
 	var shared [connections]jetstream.JetStream
 	for i := range shared {
 		if shared[i], err = clients.connect(leader); err != nil {
@@ -138,6 +145,8 @@ func (c *natsClients) close() {
 
 const streamName = "RUNS"
 
+var streamConfig = jetstream.StreamConfig{Name: streamName, Subjects: []string{"runs.*"}, Replicas: 3, Storage: jetstream.FileStorage}
+
 // createStream creates the stream as soon as the cluster is ready, and returns the number of its leader.
 func createStream(ctx context.Context, port int) (leader int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -163,9 +172,7 @@ func tryStream(ctx context.Context, conn *natsclient.Conn) (leader int, err erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	s, err := js.CreateOrUpdateStream(ctx, jetstream.StreamConfig{
-		Name: streamName, Subjects: []string{"runs.*"}, Replicas: 3, Storage: jetstream.FileStorage,
-	})
+	s, err := js.CreateOrUpdateStream(ctx, streamConfig)
 	if err != nil {
 		return 0, err
 	}

@@ -17,18 +17,26 @@ const (
 	stream = "runlog, append stream"
 	nats   = "NATS R3, sync always"
 	etcd   = "etcd"
+
+	tail         = "runlog"
+	natsConsumer = "NATS, consumer"
+	natsDirect   = "NATS, no consumer"
 )
 
-// workload is the load of a measurement: chats, the search for the most chats, or writers with events of a size.
+// workload is the load of a measurement: chats, the search for the most chats, writers with events of a size, or a read.
 type workload struct {
 	Duration time.Duration `json:"durationNs"`
 	Chats    int           `json:"chats,omitempty"`
 	Search   bool          `json:"search,omitempty"`
 	Writers  int           `json:"writers,omitempty"`
 	Size     int           `json:"size,omitempty"`
+	Read     string        `json:"read,omitempty"` // one of readCases
 }
 
 func (w workload) String() string {
+	if w.Read != "" {
+		return w.Read
+	}
 	if w.Chats > 0 {
 		return fmt.Sprintf("%d chats", w.Chats)
 	}
@@ -43,7 +51,7 @@ type point struct {
 	P50       time.Duration `json:"p50Ns"`
 	P99       time.Duration `json:"p99Ns"`
 	Errors    int64         `json:"errors"`
-	Cores     float64       `json:"serverCores,omitempty"` // that the three servers used for chats
+	Cores     float64       `json:"serverCores,omitempty"` // that the three servers used for chats or reads
 	MostChats int           `json:"mostChats,omitempty"`   // the result of a search
 }
 

@@ -51,19 +51,22 @@ func (c *httpConn) do(method, path, header string, body []byte) (io.Reader, erro
 	return r.Body, nil
 }
 
+// post appends events.
+func (c *httpConn) post(path string, events []byte) error {
+	answer, err := c.do("POST", path, fmt.Sprintf("Content-Length: %d", len(events)), events)
+	if err == nil {
+		_, err = io.Copy(io.Discard, answer)
+	}
+	return err
+}
+
 func (s *postChats) open(ctx context.Context, i int, read func([]byte)) (func([]byte) error, error) {
 	path := fmt.Sprintf("/v1/runs/chat-%d/events", i)
 	writer, err := s.dial(ctx, writerNode(i))
 	if err != nil {
 		return nil, err
 	}
-	send := func(events []byte) error {
-		answer, err := writer.do("POST", path, fmt.Sprintf("Content-Length: %d", len(events)), events)
-		if err == nil {
-			_, err = io.Copy(io.Discard, answer)
-		}
-		return err
-	}
+	send := func(events []byte) error { return writer.post(path, events) }
 	if err := send([]byte(`[{"type":"RUN_STARTED"},{"type":"TEXT_MESSAGE_START","messageId":"m"}]`)); err != nil {
 		return nil, err
 	}

@@ -17,23 +17,32 @@ type table struct {
 	label   func(workload) string
 	cell    func(point) string
 	figure  func(point) float64 // chooses the median of the rounds, and gives the ratios
+	ratios  []ratio
 }
+
+// ratio is a column that divides the figure of one system by that of another.
+type ratio struct{ heading, of, to string }
+
+var (
+	toNATS = []ratio{{"POST to NATS", post, nats}, {"stream to NATS", stream, nats}}
+	toEtcd = []ratio{{"POST to etcd", post, etcd}, {"stream to etcd", stream, etcd}}
+)
 
 var (
 	chatsTable = &table{
-		name: "chats", systems: []string{post, stream, nats}, heading: "chats",
+		name: "chats", systems: []string{post, stream, nats}, heading: "chats", ratios: toNATS,
 		label:  func(w workload) string { return fmt.Sprint(w.Chats) },
 		cell:   func(p point) string { return fmt.Sprintf("%s, %.2f cores", latency(p), p.Cores) },
 		figure: func(p point) float64 { return p.P50.Seconds() },
 	}
 	mostTable = &table{
-		name: "most", systems: []string{post, stream, nats}, heading: "p99 below",
+		name: "most", systems: []string{post, stream, nats}, heading: "p99 below", ratios: toNATS,
 		label:  func(workload) string { return fmt.Sprintf("%d ms", fluent.Milliseconds()) },
 		cell:   func(p point) string { return fmt.Sprintf("%d chats", p.MostChats) },
 		figure: func(p point) float64 { return float64(p.MostChats) },
 	}
 	appendsTable = &table{
-		name: "appends", systems: []string{post, stream, nats, etcd}, heading: "writers",
+		name: "appends", systems: []string{post, stream, nats, etcd}, heading: "writers", ratios: slices.Concat(toNATS, toEtcd),
 		label: func(w workload) string {
 			if w.Duration >= time.Minute {
 				return fmt.Sprintf("%d, for %g min", w.Writers, w.Duration.Minutes())
@@ -44,17 +53,26 @@ var (
 		figure: func(p point) float64 { return p.PerSecond },
 	}
 	largeTable = &table{
-		name: "large", systems: []string{post, stream, nats}, heading: "event",
+		name: "large", systems: []string{post, stream, nats}, heading: "event", ratios: toNATS,
 		label:  func(w workload) string { return fmt.Sprintf("%g KiB", float64(w.Size)/1024) },
 		cell:   func(p point) string { return fmt.Sprintf("%.0f MB/s, %s", p.PerSecond*float64(p.Size)/1e6, latency(p)) },
 		figure: func(p point) float64 { return p.PerSecond },
 	}
-	tables = []*table{chatsTable, mostTable, appendsTable, largeTable}
+	readsTable = &table{
+		name: "reads", systems: []string{tail, natsConsumer, natsDirect}, heading: "read",
+		ratios: []ratio{{"to consumer", tail, natsConsumer}, {"to no consumer", tail, natsDirect}},
+		label:  workload.String,
+		cell:   func(p point) string { return fmt.Sprintf("%.2f µs, %.0f/s", 1e6*p.Cores/p.PerSecond, p.PerSecond) },
+		figure: func(p point) float64 { return p.Cores / p.PerSecond },
+	}
+	tables = []*table{chatsTable, mostTable, appendsTable, largeTable, readsTable}
 )
 
 // table returns the table that has the workload.
 func (w workload) table() *table {
 	switch {
+	case w.Read != "":
+		return readsTable
 	case w.Search:
 		return mostTable
 	case w.Chats > 0:
@@ -87,50 +105,66 @@ func (t *table) render(points []point) string {
 	if len(rows) == 0 {
 		return ""
 	}
-	slices.SortFunc(rows, func(a, b workload) int {
+	slices.SortStableFunc(rows, func(a, b workload) int {
 		return cmp.Or(cmp.Compare(a.Duration, b.Duration), a.Chats-b.Chats, a.Size-b.Size, a.Writers-b.Writers)
 	})
-	others := t.systems[2:] // after the two ways into runlog
 	headings := append([]string{t.heading}, t.systems...)
-	for _, other := range others {
-		name, _, _ := strings.Cut(other, " ")
-		headings = append(headings, "POST to "+name, "stream to "+name)
+	for _, r := range t.ratios {
+		headings = append(headings, r.heading)
 	}
 	text := line(headings) + strings.Repeat("|---", len(headings)) + "|\n"
 	for _, w := range rows {
-		cells, figures := []string{t.label(w)}, map[string]float64{}
-		for _, system := range t.systems {
-			cell := "–"
-			if p, ok := t.median(points, w, system); ok {
-				cell, figures[system] = t.cell(p), t.figure(p)
-			}
-			cells = append(cells, cell)
-		}
-		for _, other := range others {
-			cells = append(cells, ratio(figures[post], figures[other]), ratio(figures[stream], figures[other]))
-		}
-		text += line(cells)
+		text += line(t.row(points, w))
 	}
 	return text + notes
 }
 
 func line(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
 
-// median returns the middle one of a system's measurements with a workload.
-func (t *table) median(points []point, w workload, system string) (point, bool) {
-	of := slices.DeleteFunc(slices.Clone(points), func(p point) bool { return p.System != system || p.workload != w })
-	if len(of) == 0 {
-		return point{}, false
+// row returns the cells for a workload.
+func (t *table) row(points []point, w workload) []string {
+	rounds := map[string][]point{}
+	for _, p := range points {
+		if p.workload == w {
+			rounds[p.System] = append(rounds[p.System], p)
+		}
 	}
-	slices.SortFunc(of, func(a, b point) int { return cmp.Compare(t.figure(a), t.figure(b)) })
-	return of[(len(of)-1)/2], true
+	cells := []string{t.label(w)}
+	for _, system := range t.systems {
+		cell := "–"
+		if len(rounds[system]) > 0 {
+			cell = t.cell(t.median(rounds[system]))
+		}
+		cells = append(cells, cell)
+	}
+	for _, r := range t.ratios {
+		cells = append(cells, t.compare(rounds[r.of], rounds[r.to]))
+	}
+	return cells
 }
 
-func ratio(a, b float64) string {
-	if a == 0 || b == 0 {
+// median returns the middle one of a system's rounds.
+func (t *table) median(rounds []point) point {
+	sorted := slices.SortedFunc(slices.Values(rounds), func(a, b point) int { return cmp.Compare(t.figure(a), t.figure(b)) })
+	return sorted[(len(sorted)-1)/2]
+}
+
+// compare returns the ratio of the medians of two systems, and the lowest and highest ratio within a round.
+func (t *table) compare(of, to []point) string {
+	var each []float64
+	for i := range min(len(of), len(to)) {
+		if a, b := t.figure(of[i]), t.figure(to[i]); a > 0 && b > 0 {
+			each = append(each, a/b)
+		}
+	}
+	if len(each) == 0 {
 		return "–"
 	}
-	return fmt.Sprintf("%.2f", a/b)
+	text := fmt.Sprintf("%.2f", t.figure(t.median(of))/t.figure(t.median(to)))
+	if len(each) > 1 {
+		text += fmt.Sprintf(" (%.2f–%.2f)", slices.Min(each), slices.Max(each))
+	}
+	return text
 }
 
 // replace writes text between the table's two comments in a Markdown page.

@@ -1,4 +1,4 @@
-// Measures each system once in each round, and prints a table with the medians.
+// Measures each system once in each round, and prints a table with the medians and ranges.
 //
 //   --rounds N      each round starts new servers (3)
 //   --seconds S     the length of one measurement (3)
