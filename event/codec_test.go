@@ -215,6 +215,7 @@ func TestEntryGolden(t *testing.T) {
 		"owned_subscribe_ready":  &OwnedSubscribe{Subscribe{ID: "s", Config: SubscriptionConfig{Type: SubscriptionWebhook, URL: "u", Ready: &ReadyRuns{}}}, "k"},
 		"claim_new_runs":         &ClaimNewRuns{"h", "a", 1500, 60_000, IdempotencyKey{9}, []NewRun{{"r1", 0}, {"r2", 300}}},
 	}
+	golden["compressed_append"] = sampleAppend(t, `{"type":"RUN_FINISHED"}`).Compress(squeeze)
 	maps.Copy(golden, goldenStreamCommands())
 	maps.Copy(golden, goldenSubscriptionCommands())
 	maps.Copy(golden, goldenAccessCommands())

@@ -158,7 +158,7 @@ type Entry struct {
 // Limits of one entry.
 const (
 	MaxEntryCommands = 4096
-	MaxEntryBytes    = 1 << 20 // of encoded commands; a command that would exceed this goes into the next entry
+	MaxEntryBytes    = 1 << 20 // the [Size] of its commands; a command that would exceed this goes into the next entry
 )
 
 // Result is Apply's answer to one command.

@@ -85,7 +85,15 @@ func (w *wire) producer() *Producer {
 }
 
 func (a *Append) encode(dst []byte) []byte {
-	b := &a.Batch
+	dst = appendBatch(dst, &a.Batch)
+	if a.Sender != nil {
+		dst = appendSender(dst, a.Sender)
+	}
+	return dst
+}
+
+// appendBatch appends a batch without its sender.
+func appendBatch(dst []byte, b *Batch) []byte {
 	dst = encoding.AppendBytes(dst, b.Run)
 	dst = appendOptional(dst, (*uint64)(b.Epoch))
 	dst = appendOptional(dst, (*uint64)(b.Expect))
@@ -96,9 +104,6 @@ func (a *Append) encode(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(b.Events)))
 	for i := range b.Events {
 		dst = appendEventBytes(dst, &b.Events[i])
-	}
-	if b.Sender != nil {
-		dst = appendSender(dst, b.Sender)
 	}
 	return dst
 }

@@ -8,12 +8,16 @@ func AppendTarget(encoded []byte) (run RunID, epoch Epoch, ok bool) {
 	w := wire{encoding.Read(encoded)}
 	kind := Kind(w.Byte())
 	body := wire{encoding.Read(w.Bytes())}
-	if w.Err() != nil || kind != KindAppend && kind != KindSignedAppend && kind != KindAppendRunStream {
+	switch kind {
+	case KindAppend, KindSignedAppend, KindAppendRunStream:
+	case KindCompressedAppend:
+		body.Varint() // the saved bytes
+	default:
 		return "", 0, false
 	}
 	run = RunID(body.Text())
 	e := body.optional()
-	if body.Err() != nil || e == nil {
+	if w.Err() != nil || body.Err() != nil || e == nil {
 		return "", 0, false
 	}
 	return run, Epoch(*e), true
@@ -25,7 +29,7 @@ func Creation(encoded []byte) (c CreateRun, ok bool) {
 		return c, false
 	}
 	switch Kind(encoded[0]) {
-	case KindAppend, KindSignedAppend, KindAppendRunStream, KindAppendStream:
+	case KindAppend, KindSignedAppend, KindCompressedAppend, KindAppendRunStream, KindAppendStream:
 		return c, false
 	}
 	command, err := DecodeCommand(encoded)

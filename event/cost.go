@@ -11,7 +11,7 @@ const costFixed = 2560
 // Cost returns an upper limit for the bytes that applying a command can write to the state. encoded is the result of
 // [AppendCommand].
 func Cost(encoded []byte) int {
-	cost := 2*len(encoded) + costFixed
+	cost := 2*Size(encoded) + costFixed
 	if len(encoded) == 0 {
 		return cost
 	}

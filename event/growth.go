@@ -16,7 +16,7 @@ func Grows(encoded []byte) bool {
 	if of == nil || !of.grows {
 		return false
 	}
-	if of.finishes == nil || len(encoded) > lastWordBytes {
+	if of.finishes == nil || Size(encoded) > lastWordBytes {
 		return true
 	}
 	c, err := DecodeCommand(encoded)

@@ -125,6 +125,8 @@ const (
 	KindPutRetainedSchedule Kind = 178
 
 	KindCancelWithQuestions Kind = 190
+
+	KindCompressedAppend Kind = 210
 )
 
 // kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
@@ -252,6 +254,8 @@ var kinds = [...]kind{
 	KindForgetRun:           {name: "ForgetRun", level: LevelChanges, decode: decodeForgetRun},
 	KindForgetPlaces:        {name: "ForgetPlaces", level: LevelChanges, decode: decodeForgetPlaces},
 	KindPutRetainedSchedule: {name: "PutRetainedSchedule", level: LevelChanges, decode: decodePutRetainedSchedule, grows: true, repeatable: always},
+
+	KindCompressedAppend: {name: "CompressedAppend", level: LevelConversations, decode: decodeCompressedAppend, grows: true, finishes: lastCompressedAppend, repeatable: numberedCompressedAppend},
 }
 
 // known returns the row of a kind, or nil if this build does not know it.

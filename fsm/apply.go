@@ -6,7 +6,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/rules"
 )
 
@@ -33,7 +32,7 @@ func (m *Machine) Apply(l *raft.Log) any {
 	if l.Index <= m.applied.get() {
 		return nil
 	}
-	entry, err := event.DecodeEntry(l.Data)
+	entry, err := m.entries.decode(l)
 	if err != nil {
 		panic(fmt.Sprintf("fsm: entry at index %d, term %d: %v", l.Index, l.Term, err))
 	}
@@ -42,7 +41,7 @@ func (m *Machine) Apply(l *raft.Log) any {
 	m.waitForRoom()
 	var out rules.Outcome
 	m.state.Change(func() {
-		out = rules.Apply(m.state, rules.Entry{Index: l.Index, Term: l.Term, Entry: entry}, m.onLease != nil)
+		out = rules.Apply(m.state, entry, m.onLease != nil)
 	})
 	m.hashes.add(l.Index, m.state.Active.Meta.StateHash)
 	cut := m.state.Active.WantsCut()

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/frames"
 	"github.com/runlog/runlog/internal/test/workload"
 )
 
@@ -82,8 +83,13 @@ func (l *leader) lead(levels []event.Level, seeds []uint64) iter.Seq[committed] 
 	}
 }
 
+// commit applies an entry. Some entries also have small events compressed, so that each rule meets such events.
 func (l *leader) commit(e event.Entry) committed {
-	log := &raft.Log{Index: l.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: event.AppendEntry(nil, e)}
+	logged := e
+	if l.Roster().Level >= event.KindCompressedAppend.Level() {
+		logged.Commands = frames.Compress([]int{0, 50, largeBytes, largeBytes}[l.Applied()%4], e.Commands...)
+	}
+	log := &raft.Log{Index: l.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: event.AppendEntry(nil, logged)}
 	l.log = append(l.log, log)
 	return committed{log, e, l.Apply(log).([]event.Result)}
 }

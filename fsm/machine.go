@@ -37,6 +37,7 @@ type Machine struct {
 	searching           search.Settings
 	metrics             *metrics
 	watches             state.Watches
+	entries             entryDecoder
 	flusher             flusher
 	projections         project.Cache // under the state's lock
 	hashes              *pastHashes   // under the state's lock
@@ -75,7 +76,7 @@ func Open(cfg Config) (*Machine, error) {
 func newMachine(cfg Config) *Machine {
 	dir := search.OpenIndex(cfg.indexDir())
 	s := state.New(cfg.Packs, dir.Touch, cfg.Fatal)
-	m := &Machine{state: s, cfg: cfg, index: dir, searching: cfg.searchSettings(), metrics: newMetrics(cfg.Registerer, s, dir)}
+	m := &Machine{state: s, cfg: cfg, entries: newEntryDecoder(), index: dir, searching: cfg.searchSettings(), metrics: newMetrics(cfg.Registerer, s, dir)}
 	m.flusher = flusher{state: s, cfg: &m.cfg, metrics: m.metrics, flushes: &m.flushes, kick: make(chan struct{}, 1)}
 
 	m.RunReader = read.NewRunReader(s, &m.watches)

@@ -21,6 +21,7 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/frames"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -58,6 +59,9 @@ func TestWrittenOnce(t *testing.T) {
 	}
 }
 
+// largeBytes is the size from which a node compresses an event for the log.
+const largeBytes = 8 << 10
+
 // stream writes an ended run with one segment for each text, and returns its events.
 func (m *machine) stream(t tb, run event.RunID, texts ...string) []string {
 	t.Helper()
@@ -67,7 +71,7 @@ func (m *machine) stream(t tb, run event.RunID, texts ...string) []string {
 	}
 	events = append(events, finished)
 	for _, e := range events {
-		m.do(t, batch(t, run, e))
+		m.do(t, frames.Compress(largeBytes, batch(t, run, e))...)
 		m.flushNow(t)
 	}
 	return events
@@ -300,7 +304,7 @@ func TestErasureAfterMerge(t *testing.T) {
 		m.stream(t, "merged", "secret text", randomBase64(1000))
 		m.stream(t, "begun", append([]string{"secret text", randomBase64(2000)}, longTexts()...)...)
 		m.mergeOnce(t)
-		secrets := [][]byte{[]byte("secret text")}
+		secrets := [][]byte{[]byte("secret text"), []byte(longTexts()[11])}
 		for _, run := range []event.RunID{"merged", "begun"} {
 			r := must(m.state.ReadRun(run))
 			secrets = append(secrets, must(badgerdb.Get(r.Txn, append(stored.LogKey(stored.KeyMerged, r.Run.SID), make([]byte, 8)...))))
@@ -309,7 +313,7 @@ func TestErasureAfterMerge(t *testing.T) {
 		}
 		onDisk := func(files [][]byte) (n int) {
 			for _, secret := range secrets {
-				if slices.ContainsFunc(files, func(file []byte) bool { return bytes.Contains(file, secret) }) {
+				if slices.ContainsFunc(files, func(file []byte) bool { return frames.Contains(file, string(secret)) }) {
 					n++
 				}
 			}

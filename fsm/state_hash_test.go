@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/frames"
 )
 
 // TestStateHashIsStable checks what each command adds to the state hash. In a rolling upgrade, nodes with different
@@ -218,6 +219,8 @@ func hashedSteps(t *testing.T) []event.Command {
 		event.CreateRun{Run: "g", Thread: "g", Holder: "h", LeaseMs: 1000})
 	add(event.RaiseLevel{Level: event.LevelLifetimes},
 		&event.Conditional{If: event.Condition{Run: "new", Unless: &event.Exclusion{}}, Command: event.CreateRun{Run: "new", Thread: "new"}})
+	add(event.RaiseLevel{Level: event.LevelConversations},
+		batch(t, "compressed", started, custom(1)).Compress(frames.Of))
 	return steps
 }
 

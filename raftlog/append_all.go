@@ -29,16 +29,15 @@ func (n *Node) AppendAll(ctx context.Context, appends []*event.Append, answer fu
 // appendAll implements [Node.AppendAll]. All appends are sent together. Those that must be repeated are then held one by
 // one, as if each had been proposed alone.
 func (c *committer) appendAll(ctx context.Context, appends []*event.Append, answer func([]Answer)) {
-	encoded, size := encodeAll(appends)
-	if err := c.admission.enter(len(encoded), size); err != nil {
-		c.lessor.turnedAway(encoded...)
-		answers := make([]Answer, len(encoded))
+	if _, err := c.admitAppends(appends...); err != nil {
+		answers := make([]Answer, len(appends))
 		for i := range answers {
 			answers[i] = c.answered(i, event.Result{}, err)
 		}
 		answer(answers)
 		return
 	}
+	encoded := c.encoder.encodeAll(appends, c.level())
 	c.metrics.pending.Add(float64(len(encoded)))
 	// finished is called before answer, which can wait for a slow client. Meanwhile others must be able to write.
 	finished := func(appends, bytes int) {
@@ -53,7 +52,7 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, answ
 	for i, o := range outcomes {
 		if o.err == nil || refusedForNow(o.err) {
 			answers = append(answers, c.answered(i, o.result, o.err))
-			answeredBytes += len(encoded[i])
+			answeredBytes += appendSize(appends[i])
 		} else {
 			again = append(again, i)
 		}
@@ -70,27 +69,12 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, answ
 		held.Go(func() {
 			for _, i := range run {
 				r, err := c.resume(ctx, appends[i], encoded[i], outcomes[i], until)
-				finished(1, len(encoded[i]))
+				finished(1, appendSize(appends[i]))
 				answer([]Answer{c.answered(i, r, err)})
 			}
 		})
 	}
 	held.Wait()
-}
-
-// encodeAll encodes appends into one piece of memory.
-func encodeAll(appends []*event.Append) (encoded [][]byte, size int) {
-	for _, a := range appends {
-		size += sizeHint(a)
-	}
-	all := make([]byte, 0, size)
-	encoded = make([][]byte, len(appends))
-	for i, a := range appends {
-		from := len(all)
-		all = event.AppendCommand(all, a)
-		encoded[i] = all[from:len(all):len(all)]
-	}
-	return encoded, len(all)
 }
 
 // answered counts the result of a proposal.

@@ -1,9 +1,9 @@
 package raftlog
 
 import (
+	"crypto/rand"
 	"io"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -160,8 +160,10 @@ func TestLagCountsFromTheLeader(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.handOver(t, 0)
 		slow.Store(true)
+		noise := make([]byte, 256<<10) // it does not compress
+		rand.Read(noise)
 		for range 100 { // too large for a few messages
-			if err := c.nodes[0].write(`"` + strings.Repeat("x", 256<<10) + `"`); err != nil {
+			if err := c.nodes[0].write(string(noise)); err != nil {
 				t.Fatal(err)
 			}
 		}

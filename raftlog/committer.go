@@ -52,6 +52,7 @@ type committer struct {
 	electionTimeout time.Duration
 
 	admission admission
+	encoder   encoder
 	queue     *queue
 	gathering gathering
 	announcer transport.Announcer
@@ -151,8 +152,12 @@ func (c *committer) commit(ten *tenure, g *group, done func()) {
 
 // entry encodes the count commands of the group that are left, and then the deals.
 func (g *group) entry(count int, deals []*deal, now event.Time) []byte {
+	size := 32 + len(deals)*dealBytes
+	for _, command := range g.commands {
+		size += len(command)
+	}
 	// This memory is not reused, because Raft, the recent entries and the state machine keep parts of it.
-	entry := event.AppendEntryHeader(make([]byte, 0, g.bytes+32+len(deals)*dealBytes), count+len(deals))
+	entry := event.AppendEntryHeader(make([]byte, 0, size), count+len(deals))
 	for _, command := range g.commands {
 		entry = append(entry, command...)
 	}
@@ -178,7 +183,7 @@ func (c *committer) admissible(g *group) (count int, refused map[int]error) {
 			continue
 		case conflict != nil:
 			err = conflict
-		case exceeds(command, level):
+		case exceeds(command, level) && !(g.foreign[i] && provesLevel(command)):
 			err = ErrUpgrading
 		case noSpace && event.Grows(command):
 			c.lessor.turnedAway(command)

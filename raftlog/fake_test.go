@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/frames"
 )
 
 // fakeDisk is what a fakeState has flushed. It survives the state, as a disk survives a process.
@@ -107,6 +108,13 @@ func (s *fakeState) ApplyBatch(logs []*raft.Log) []any {
 		e, err := event.DecodeEntry(l.Data)
 		if err != nil {
 			panic(err)
+		}
+		for k, c := range e.Commands {
+			if c, ok := c.(*event.CompressedAppend); ok {
+				if e.Commands[k], err = c.Decompress(frames.Content); err != nil {
+					panic(err)
+				}
+			}
 		}
 		if f := s.beforeApply.Load(); f != nil {
 			(*f)(e)

@@ -129,7 +129,7 @@ func (c *committer) awaitCall(leader raft.ServerAddress, result chan error) erro
 func (c *committer) accept(commands [][]byte) ([][]byte, error) {
 	bytes := 0
 	for _, command := range commands {
-		bytes += len(command)
+		bytes += event.Size(command)
 	}
 	answers := make([][]byte, len(commands))
 	if err := c.admission.enter(len(commands), bytes); err != nil {

@@ -32,6 +32,10 @@ func exceeds(command []byte, level event.Level) bool {
 	return event.HasStepRecord(events) || level < event.LevelAgentStreams && sizeOf(events) > event.MaxBatchBytes
 }
 
+// provesLevel reports whether another node has chosen the form of this command because it has applied the level. The leader
+// can apply that entry a moment later. It must not reject the command then, because its client has asked for nothing new.
+func provesLevel(command []byte) bool { return event.Kind(command[0]) == event.KindCompressedAppend }
+
 // asksWith reports whether a command asks a question with a term. It decodes only commands that contain the term's key.
 func asksWith(command []byte, key string, hasTerm func(event.Terms) bool) bool {
 	return bytes.Contains(command, []byte(key)) && slices.ContainsFunc(eventsOf(command), func(e event.Event) bool {

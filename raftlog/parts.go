@@ -77,7 +77,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		ending: n.ending, raft: n.raft, leadership: n.leadership, lessor: n.lessor, dealer: n.dealer, proposals: n.proposals, state: n.state,
 		noSpace: &n.space.short, fatal: n.failure.fatal, metrics: n.metrics, doubts: doubts{logger: n.logger}, holdFor: cfg.HoldFor, electionTimeout: cfg.ElectionTimeout,
 		admission: admission{maxCommands: int64(cfg.MaxPending), maxBytes: int64(cfg.MaxPendingBytes)}, queue: queue, pauses: pauses,
-		announcer: transport.Announcer{Announce: n.announce}, rivalry: n.rivalry,
+		announcer: transport.Announcer{Announce: n.announce}, rivalry: n.rivalry, encoder: newEncoder(),
 	}
 	n.eraser = &eraser{
 		state: n.state, path: filepath.Join(cfg.Dir, pendingFile), after: cfg.EraseAfter, pendingSince: n.metrics.unerased,

@@ -69,6 +69,9 @@ func testPowerCuts(t *testing.T, late int) {
 	}
 }
 
+// cutEvent is written during the power cut. The log has it compressed.
+var cutEvent = spaces(minCompressedBytes)
+
 // testPowerCut tests one power cut. steps and late count from the leader.
 func testPowerCut(t *testing.T, steps [3]writeStep, late int) {
 	logs := map[string]*haltingLog{}
@@ -94,7 +97,7 @@ func testPowerCut(t *testing.T, steps [3]writeStep, late int) {
 		c.settle()
 
 		got := c.nodes[0].fake.raws("r")
-		kept, dropped := slices.Equal(got, []string{`"before"`, `"cut"`, `"after"`}), slices.Equal(got, []string{`"before"`, `"after"`})
+		kept, dropped := slices.Equal(got, []string{`"before"`, cutEvent, `"after"`}), slices.Equal(got, []string{`"before"`, `"after"`})
 		if !kept && (acknowledged || !dropped) {
 			t.Errorf("acknowledged: %v, and the run is %s", acknowledged, got)
 		}
@@ -114,7 +117,7 @@ func cutPowerDuringWrite(t *testing.T, c *cluster, logs map[string]*haltingLog, 
 	}
 	leader, answer := c.nodes[l].Node, make(chan error, 1)
 	go func() {
-		_, err := leader.Propose(t.Context(), appendOf("r", `"cut"`))
+		_, err := leader.Propose(t.Context(), appendOf("r", cutEvent))
 		answer <- err
 	}()
 	time.Sleep(100 * time.Millisecond)

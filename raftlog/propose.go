@@ -29,13 +29,12 @@ func (n *Node) Propose(ctx context.Context, cmd event.Command) (event.Result, er
 
 // propose implements [Node.Propose].
 func (c *committer) propose(ctx context.Context, cmd event.Command) (event.Result, error) {
-	encoded := event.AppendCommand(make([]byte, 0, sizeHint(cmd)), cmd)
-	if err := c.admission.enter(1, len(encoded)); err != nil {
-		c.lessor.turnedAway(encoded)
+	encoded, size, err := c.admit(cmd)
+	if err != nil {
 		c.metrics.outcome("overloaded")
 		return event.Result{}, err
 	}
-	defer c.admission.leave(1, len(encoded))
+	defer c.admission.leave(1, size)
 	c.metrics.pending.Inc()
 	defer c.metrics.pending.Dec()
 
@@ -47,6 +46,35 @@ func (c *committer) propose(ctx context.Context, cmd event.Command) (event.Resul
 		c.doubts.note(err)
 	}
 	return r, err
+}
+
+// admit encodes a command if the node has room for it. The caller must then leave the admission with that size.
+func (c *committer) admit(cmd event.Command) (encoded []byte, size int, err error) {
+	if a, ok := cmd.(*event.Append); ok {
+		if size, err = c.admitAppends(a); err != nil {
+			return nil, 0, err
+		}
+		return c.encoder.encode(a, c.level()), size, nil
+	}
+	encoded = event.AppendCommand(make([]byte, 0, 512), cmd)
+	size = event.Size(encoded)
+	if err = c.admission.enter(1, size); err != nil {
+		c.lessor.turnedAway(encoded)
+	}
+	return encoded, size, err
+}
+
+// admitAppends admits appends before they are encoded, so that an overloaded node compresses nothing in vain.
+func (c *committer) admitAppends(appends ...*event.Append) (size int, err error) {
+	for _, a := range appends {
+		size += appendSize(a)
+	}
+	if err = c.admission.enter(len(appends), size); err != nil {
+		for _, a := range appends { // the lessor needs no events
+			c.lessor.turnedAway(event.AppendCommand(nil, &event.Append{Batch: event.Batch{Run: a.Run, Epoch: a.Epoch}}))
+		}
+	}
+	return size, err
 }
 
 // startDeadline returns a timer that ends after holdFor. Timers are used again: a new one for each proposal would cost about
@@ -63,23 +91,6 @@ func (c *committer) startDeadline() *time.Timer {
 func (c *committer) stopDeadline(t *time.Timer) {
 	t.Stop()
 	c.deadlines.Put(t)
-}
-
-// sizeHint estimates the encoded size. For common appends, the estimate is not too small.
-func sizeHint(cmd event.Command) int {
-	c, ok := cmd.(*event.Append)
-	if !ok {
-		return 512
-	}
-	size := 32 + len(c.Run)
-	if c.Producer != nil {
-		size += 32 + len(c.Producer.ID)
-	}
-	for i := range c.Events {
-		h := &c.Events[i].Header
-		size += 16 + len(c.Events[i].Raw) + len(h.ID) + len(h.MessageID) + len(h.Lane)
-	}
-	return size
 }
 
 func outcomeName(r event.Result, err error) string {

@@ -20,7 +20,7 @@ type group struct {
 	// foreign[i] says that another node sent commands[i], because it thinks that this node is the leader. Such a
 	// command is never forwarded again. Otherwise two nodes could send it back and forth.
 	foreign []bool
-	bytes   int
+	bytes   int  // sum of event.Size
 	cost    int  // sum of event.Cost
 	taken   bool // no longer in the queue
 	// done is closed when outcomes has one outcome for each command. outcomes must not be read before.
@@ -118,7 +118,7 @@ func (q *queue) enough() bool { return q.added >= q.awaited || len(q.groups) > 1
 func (q *queue) makeRoom(commands [][]byte) {
 	bytes, cost := 0, 0
 	for _, c := range commands {
-		bytes += len(c)
+		bytes += event.Size(c)
 		cost += event.Cost(c)
 	}
 	if n := len(q.groups); n > 0 && !q.groups[n-1].fits(len(commands), bytes, cost) {
@@ -144,13 +144,13 @@ func (q *queue) addOne(c []byte, foreign bool) place {
 	if n := len(q.groups); n > 0 {
 		g = q.groups[n-1]
 	}
-	cost := event.Cost(c)
-	if g == nil || !g.fits(1, len(c), cost) {
+	size, cost := event.Size(c), event.Cost(c)
+	if g == nil || !g.fits(1, size, cost) {
 		g = q.begin()
 	}
 	g.commands = append(g.commands, c)
 	g.foreign = append(g.foreign, foreign)
-	g.bytes += len(c)
+	g.bytes += size
 	g.cost += cost
 	return place{g, len(g.commands) - 1}
 }

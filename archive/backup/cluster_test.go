@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -14,13 +13,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/runlog/runlog/archive/bucket"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/frames"
 	"github.com/runlog/runlog/raftlog/applied"
 )
 
@@ -85,7 +84,7 @@ func (c *cluster) add(kind raft.LogType, data []byte) any {
 
 func (c *cluster) commit(command event.Command) {
 	c.t.Helper()
-	entry := event.Entry{Time: event.Time(time.Now().UnixMilli()), Commands: []event.Command{command}}
+	entry := event.Entry{Time: event.Time(time.Now().UnixMilli()), Commands: frames.Compress(0, command)}
 	if r := c.add(raft.LogCommand, event.AppendEntry(nil, entry)).([]event.Result)[0]; r.Refusal != nil {
 		c.t.Fatal(r.Refusal)
 	}
@@ -171,12 +170,7 @@ func (c *cluster) flip(key string) {
 // holders returns the keys of the objects that contain the text when they are decompressed.
 func (c *cluster) holders(text string) (keys []string) {
 	for key, data := range c.bucket.Objects() {
-		start := max(0, bytes.Index(data, []byte("\x28\xb5\x2f\xfd")))
-		z, err := zstd.NewReader(bytes.NewReader(data[start:]), zstd.WithDecoderConcurrency(1))
-		must(c.t, err)
-		plain, _ := io.ReadAll(z) // a base has a trailer after the compressed part
-		z.Close()
-		if bytes.Contains(append(plain, data...), []byte(text)) {
+		if frames.Contains(data, text) {
 			keys = append(keys, key)
 		}
 	}

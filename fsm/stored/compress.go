@@ -23,7 +23,7 @@ type packer struct {
 const decoders = 2
 
 func newPacker() (*packer, error) {
-	// Every node compresses every event. On recorded runs, the default level saves 3 % of the space, and takes up to 1.5
+	// Every node compresses every small event. On recorded runs, the default level saves 3 % of the space, and takes up to 1.5
 	// times as long.
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
 		zstd.WithAllLitEntropyCompression(true)) // otherwise this level stores base64 as it is
@@ -40,6 +40,12 @@ func newPacker() (*packer, error) {
 // compress appends the compressed form of b to dst.
 func (p *packer) compress(dst, b []byte) []byte       { return p.enc.EncodeAll(b, dst) }
 func (p *packer) decompress(b []byte) ([]byte, error) { return p.dec.DecodeAll(b, nil) }
+
+// decompressFrames is decompress for several frames with size bytes of content together.
+func (p *packer) decompressFrames(b []byte, size uint64) ([]byte, error) {
+	const spare = 16 // zstd is faster with this room after its output
+	return p.dec.DecodeAll(b, make([]byte, 0, min(size, MaxDecompressed)+spare))
+}
 
 func (p *packer) close() {
 	p.dec.Close()

@@ -17,6 +17,7 @@ type Overlay struct {
 	Runs       map[StreamID]*Run
 	Changed    map[StreamID]change
 	Chunks     map[StreamID]*Chunk
+	frames     map[*Chunk][][]byte    // of framed records. Unlike the chunks, they are dropped after the flush
 	spans      map[spanID]*event.Span // nil: closed
 	Used       map[StreamID][]event.IDHash
 	Producers  map[StreamID]map[event.ProducerID]*Producer
@@ -85,6 +86,7 @@ func NewOverlay() *Overlay {
 		Runs:       make(map[StreamID]*Run),
 		Changed:    make(map[StreamID]change),
 		Chunks:     make(map[StreamID]*Chunk),
+		frames:     make(map[*Chunk][][]byte),
 		spans:      make(map[spanID]*event.Span),
 		Used:       make(map[StreamID][]event.IDHash),
 		Producers:  make(map[StreamID]map[event.ProducerID]*Producer),
@@ -247,7 +249,7 @@ func (o *Overlay) DropProducer(s StreamID, id event.ProducerID) {
 }
 
 // chunkOf returns the chunk that takes the log's next record.
-func (o *Overlay) chunkOf(r *LogHead) *Chunk {
+func chunkOf(o *Overlay, r *LogHead) *Chunk {
 	c := o.Chunks[r.SID]
 	if c == nil {
 		c = &Chunk{First: r.Tail, chainBefore: r.Chain}
@@ -262,14 +264,21 @@ func (o *Overlay) chunkOf(r *LogHead) *Chunk {
 
 // AddRecord appends one record to its log and extends the log's chain.
 func (o *Overlay) AddRecord(r *LogHead, epoch event.Epoch, t event.Time, raw []byte) {
-	c := o.chunkOf(r)
+	c := chunkOf(o, r)
 	before := len(c.Buf)
-	rec := c.append(epoch, t, raw)
-	r.Chain = chainNext(r.Chain, rec)
-	r.Bytes += uint64(len(rec))
-	r.Tail++
-	o.Bytes += len(rec)
+	countRecord(o, r, c.append(epoch, t, raw))
 	if before/maxSegmentBytes != len(c.Buf)/maxSegmentBytes {
-		o.Grow(64) // one more segment key
+		o.Grow(segmentKeyBytes) // one more segment
 	}
+}
+
+// segmentKeyBytes is about what a segment takes beside its records.
+const segmentKeyBytes = 64
+
+// countRecord counts a new record of a log.
+func countRecord(o *Overlay, r *LogHead, record []byte) {
+	r.Chain = chainNext(r.Chain, record)
+	r.Bytes += uint64(len(record))
+	r.Tail++
+	o.Bytes += len(record)
 }

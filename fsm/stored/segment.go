@@ -14,15 +14,17 @@ import (
 // A segment: consecutive records of one run, under the key of the first one's offset.
 //
 //	field        type     meaning
-//	version      uint8    1: records as they are · 2: records compressed with zstd
+//	version      uint8    1: records as they are · 2: records compressed with zstd · 3: in several frames of zstd
 //	count        uvarint  records
 //	chainBefore  uint64   the run's chain before the first record
 //	chainAfter   uint64   and after the last
+//	size         uvarint  only in version 3: bytes of the records
 //	records               per record: epoch uvarint, time uvarint, length uvarint, raw JSON
 //	crc          uint32   CRC-32C of key and value (see seal)
 const (
 	segmentPlain      = 1
 	segmentCompressed = 2
+	segmentFramed     = 3 // only from event.LevelConversations on
 )
 
 // maxSegmentBytes bounds a segment unless it holds a single record.
@@ -30,10 +32,14 @@ const maxSegmentBytes = 64 << 10
 
 // appendRecord appends one record's encoding.
 func appendRecord(dst []byte, epoch event.Epoch, t event.Time, raw []byte) []byte {
+	return append(appendRecordHeader(dst, epoch, t, len(raw)), raw...)
+}
+
+// appendRecordHeader appends what comes before an event of that size.
+func appendRecordHeader(dst []byte, epoch event.Epoch, t event.Time, size int) []byte {
 	dst = binary.AppendUvarint(dst, uint64(epoch))
 	dst = binary.AppendUvarint(dst, uint64(t))
-	dst = binary.AppendUvarint(dst, uint64(len(raw)))
-	return append(dst, raw...)
+	return binary.AppendUvarint(dst, uint64(size))
 }
 
 // ReadRecord reads the record at the front of b and returns how many bytes it took; 0 if none is whole.
@@ -73,7 +79,17 @@ type Chunk struct {
 	First       event.Offset
 	chainBefore uint64
 	Buf         []byte
-	Starts      []uint32 // where each record begins in buf
+	Starts      []uint32 // where each record begins in buf. A framed record has no bytes there
+	framed      []framedRecord
+}
+
+// Memory returns how many bytes the records take.
+func (c *Chunk) Memory() int {
+	bytes := cap(c.Buf) + 4*cap(c.Starts)
+	for _, f := range c.framed {
+		bytes += cap(f.record)
+	}
+	return bytes
 }
 
 // End returns the offset after the last record.
@@ -88,21 +104,29 @@ func (c *Chunk) append(epoch event.Epoch, t event.Time, raw []byte) (record []by
 
 // Record returns the encoded record number i.
 func (c *Chunk) Record(i int) []byte {
-	if i+1 < len(c.Starts) {
-		return c.Buf[c.Starts[i]:c.Starts[i+1]]
+	if record := c.unframed(i, i+1); len(record) > 0 {
+		return record
 	}
-	return c.Buf[c.Starts[i]:]
+	return c.framed[c.framedBefore(i)].record
+}
+
+// unframed returns those of the records [from, to) that are not framed.
+func (c *Chunk) unframed(from, to int) []byte {
+	if to < len(c.Starts) {
+		return c.Buf[c.Starts[from]:c.Starts[to]]
+	}
+	return c.Buf[c.Starts[from]:]
 }
 
 // minPackedBytes is how many bytes of records are worth compressing.
 const minPackedBytes = 512
 
-// segments cuts the chunk into segment values of at most maxSegmentBytes of records and hands each to put.
-func (c *Chunk) segments(p *packer, put func(first event.Offset, value []byte) error) error {
+// segments cuts the chunk into segment values of at most maxSegmentBytes of records and hands each to put. frames has the
+// frame of each framed record.
+func (c *Chunk) segments(p *packer, frames [][]byte, put func(first event.Offset, value []byte) error) error {
 	chain := c.chainBefore
 	for i := 0; i < len(c.Starts); {
 		n, after := i, chain
-		start := int(c.Starts[i])
 		size := 0
 		for n < len(c.Starts) {
 			rec := c.Record(n)
@@ -113,7 +137,13 @@ func (c *Chunk) segments(p *packer, put func(first event.Offset, value []byte) e
 			after = chainNext(after, rec)
 			n++
 		}
-		if err := put(c.First+event.Offset(i), segmentValue(p, n-i, chain, after, c.Buf[start:start+size])); err != nil {
+		var value []byte
+		if records := c.unframed(i, n); len(records) == size {
+			value = segmentValue(p, n-i, chain, after, records)
+		} else {
+			value = c.appendFrames(segmentHeader(segmentFramed, n-i, chain, after, 0), p, frames, i, n, size)
+		}
+		if err := put(c.First+event.Offset(i), value); err != nil {
 			return err
 		}
 		chain, i = after, n
@@ -156,10 +186,17 @@ func (s *segment) end() event.Offset { return s.first + event.Offset(s.count) }
 // unpackedSize returns the memory that decodeSegment needs for a segment with one record. The others are small.
 func unpackedSize(sealed []byte) int64 {
 	const header = 1 + 1 + 8 + 8
-	if len(sealed) < header || sealed[0] != segmentCompressed || sealed[1] != 1 {
+	if len(sealed) < header || sealed[1] != 1 {
 		return 0
 	}
-	return decompressedSize(sealed[header:])
+	switch sealed[0] {
+	case segmentCompressed:
+		return decompressedSize(sealed[header:])
+	case segmentFramed:
+		size, _ := binary.Uvarint(sealed[header:])
+		return int64(min(size, MaxDecompressed))
+	}
+	return 0
 }
 
 // decodeSegment checks a stored segment's checksum and decodes it; records alias sealed unless
@@ -175,16 +212,21 @@ func decodeSegment(key, sealed []byte, p *packer) (segment, error) {
 	if d.Err() != nil || s.count == 0 {
 		return segment{}, fmt.Errorf("%w: segment header under %q", ErrDamaged, key)
 	}
-	s.records = d.Rest()
 	switch version {
 	case segmentPlain:
+		s.records = d.Rest()
 	case segmentCompressed:
 		s.compressed = value
-		if s.records, err = p.decompress(d.Rest()); err != nil {
-			return segment{}, fmt.Errorf("%w: segment under %q: %v", ErrDamaged, key, err)
-		}
+		s.records, err = p.decompress(d.Rest())
+	case segmentFramed:
+		s.compressed = value
+		size := d.Uvarint()
+		s.records, err = p.decompressFrames(d.Rest(), size)
 	default:
-		return segment{}, unknownVersion("a segment", version, segmentCompressed)
+		return segment{}, unknownVersion("a segment", version, segmentFramed)
+	}
+	if err != nil {
+		return segment{}, fmt.Errorf("%w: segment under %q: %v", ErrDamaged, key, err)
 	}
 	return s, nil
 }

@@ -15,7 +15,16 @@ import (
 // EachStored reads records [from, to) from Badger; each must be there.
 func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset, f func(event.Record) bool) error {
 	next, more := from, true
-	err := eachSegment(ctx, v.Txn, v.Store.Packer, s, from, to, func(seg segment) error {
+	var name segmentName // of the segment that is being read
+	load := func(item *badger.Item) (segment, error) {
+		name.version = item.Version()
+		copy(name.key[:], item.Key())
+		if seg, ok := v.Store.unfinished.Get(name); ok {
+			return seg, nil
+		}
+		return loadSegment(ctx, v.Txn, item, v.Store.Packer)
+	}
+	err := walkSegments(v.Txn, s, from, to, load, func(seg segment) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -27,10 +36,14 @@ func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset
 			more = f(r)
 			return more
 		})
-		if err == nil && !more {
-			err = errEnough
+		if err != nil || more {
+			return err
 		}
-		return err
+		if next < seg.end() && len(seg.records) >= minUnfinishedBytes {
+			seg.compressed = nil
+			v.Store.unfinished.Put(name, seg, cap(seg.records))
+		}
+		return errEnough
 	})
 	if errors.Is(err, errEnough) {
 		return nil
@@ -38,11 +51,28 @@ func (v *View) EachStored(ctx context.Context, s StreamID, from, to event.Offset
 	return err
 }
 
+// segmentName names one value of a segment's key. A reader gets it from its own view, so it finds no deleted or replaced segment.
+type segmentName struct {
+	key     [25]byte
+	version uint64
+}
+
+// Limits of [Store.unfinished]. It is enough for about 30 readers at a time. Small segments are cheap to read again.
+const (
+	unfinishedBytes    = 8 << 20
+	minUnfinishedBytes = 16 << 10
+)
+
 // errEnough ends an iteration early.
 var errEnough = errors.New("enough")
 
-// eachSegment calls f with the segments that hold records [from, to), which must be consecutive.
+// eachSegment calls f with the segments that hold records [from, to), which must be consecutive. It always reads the disk.
 func eachSegment(ctx context.Context, txn *badger.Txn, p *packer, s StreamID, from, to event.Offset, f func(segment) error) error {
+	return walkSegments(txn, s, from, to, func(item *badger.Item) (segment, error) { return loadSegment(ctx, txn, item, p) }, f)
+}
+
+// walkSegments is eachSegment with segments that load returns.
+func walkSegments(txn *badger.Txn, s StreamID, from, to event.Offset, load func(*badger.Item) (segment, error), f func(segment) error) error {
 	if from >= to {
 		return nil
 	}
@@ -52,7 +82,7 @@ func eachSegment(ctx context.Context, txn *badger.Txn, p *packer, s StreamID, fr
 	}
 	next := from
 	take := func(item *badger.Item) error {
-		seg, err := loadSegment(ctx, txn, item, p)
+		seg, err := load(item)
 		if err != nil {
 			return err
 		}

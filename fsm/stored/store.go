@@ -9,6 +9,7 @@ import (
 
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/internal/durable"
+	"github.com/runlog/runlog/internal/memory"
 )
 
 // Store is a database and what the state needs beside it to read it and to write to it. A restore builds another
@@ -21,6 +22,9 @@ type Store struct {
 	openedAt  uint64 // the number of the last flush when the store was opened
 	threadIDs threadIDsProgress
 	names     *namePages // of the index that LoadResident has built
+
+	// unfinished has the segments in the middle of which a read has ended. The next page begins there.
+	unfinished *memory.Cache[segmentName, segment]
 }
 
 // newStore opens the store in a directory, or in memory if dir is empty. It fails if a transaction cannot have the parts
@@ -38,7 +42,7 @@ func newStore(dir string, readOnly bool, log *slog.Logger) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	s := &Store{DB: db, Packer: p}
+	s := &Store{DB: db, Packer: p, unfinished: memory.NewCache[segmentName, segment](unfinishedBytes)}
 	if dir != "" {
 		if err := s.finishLargeFlush(log); err != nil {
 			return nil, errors.Join(err, s.Close())

@@ -117,7 +117,7 @@ func (w *Writer) runs(o *Overlay) {
 		}
 	}
 	for s, c := range o.Chunks {
-		w.chunk(s, c)
+		w.chunk(s, c, o.frames[c])
 	}
 	for id, span := range o.spans {
 		if key := spanKey(id.sid, id.seq); span == nil {
@@ -219,8 +219,8 @@ func (w *Writer) run(s StreamID, r *Run, c change) {
 	}
 }
 
-func (w *Writer) chunk(s StreamID, c *Chunk) {
-	err := c.segments(w.Packer, func(first event.Offset, value []byte) error {
+func (w *Writer) chunk(s StreamID, c *Chunk, frames [][]byte) {
+	err := c.segments(w.Packer, frames, func(first event.Offset, value []byte) error {
 		w.Put(offsetKey(KeySegment, s, first), value)
 		return w.Err
 	})

@@ -374,7 +374,11 @@ func (x interpreter) work(ctx context.Context, a *attempt, s *steps.Step) error 
 	}
 	if a.Speaks {
 		s.Text(a.word)
-		s.Emit(event.Event{Raw: fmt.Appendf(nil, `{"type":"STATE_SNAPSHOT","snapshot":%q}`, a.word)})
+		padding := 0
+		if strings.HasSuffix(a.word, "1") {
+			padding = 9000 // nodes compress such an event for the log
+		}
+		s.Emit(event.Event{Raw: fmt.Appendf(nil, `{"type":"STATE_SNAPSHOT","snapshot":%q,"rawEvent":"%*s"}`, a.word, padding, "")})
 	}
 	for _, id := range a.Calls {
 		s.ToolCall(id, "tool", word{text: a.word, asObject: true})

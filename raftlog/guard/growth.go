@@ -1,6 +1,12 @@
 package guard
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/event"
+)
 
 // Growth counts how much the log has grown since the last snapshot, and says when the next one is due. Its methods
 // can be called from any goroutine.
@@ -34,4 +40,12 @@ func (g *Growth) add(bytes, entries int64) {
 		default:
 		}
 	}
+}
+
+// sizeOf returns the size of an entry with its events decompressed. The time to apply it again depends on this size.
+func sizeOf(l *raft.Log) int64 {
+	if l.Type != raft.LogCommand {
+		return int64(len(l.Data))
+	}
+	return int64(event.EntrySize(l.Data))
 }

@@ -65,7 +65,7 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 			g.fail(fmt.Errorf("entry %d is damaged before it is stored: %w", l.Index, err))
 			return err
 		}
-		size += int64(len(l.Data))
+		size += sizeOf(l)
 	}
 	durable := g.Writing(logs)
 	began := time.Now()
@@ -94,7 +94,7 @@ func (g *Log) GetLog(index uint64, l *raft.Log) error {
 	}
 	err := g.read(index, l)
 	if err == nil && g.Growth.reads.Load() {
-		g.Growth.add(int64(len(l.Data)), 1)
+		g.Growth.add(sizeOf(l), 1)
 	}
 	return err
 }

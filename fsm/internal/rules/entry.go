@@ -12,6 +12,9 @@ import (
 type Entry struct {
 	Index, Term uint64
 	event.Entry
+	// Frames has the compressed form of those events of appends that the log had compressed. No decision may depend on it. The
+	// Raw of these events is valid only during Apply.
+	Frames map[*event.Event][]byte
 }
 
 // Outcome says what an entry has done, and who must learn of it.
@@ -25,6 +28,7 @@ type Outcome struct {
 // leases. Apply panics if stored state cannot be read.
 func Apply(s *state.State, e Entry, lessor bool) Outcome {
 	tx := begin(s, e.Index, lessor)
+	tx.frames = e.Frames
 	results := applyEntry(tx, e)
 	return Outcome{Results: results, Wake: tx.wake, Leases: tx.leaseViews}
 }

@@ -69,7 +69,12 @@ func checkEpoch(r *stored.Run, epoch *event.Epoch) event.Refusal {
 func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producing, walk *event.Walk) (event.Result, error) {
 	first := r.Tail
 	for i := range b.Events {
-		addBareEvent(tx, r, b.Events[i].Raw)
+		e := &b.Events[i]
+		if frame := tx.frames[e]; frame != nil && !r.Framing.Records { // a run of records can store other bytes
+			tx.changes.AddFramedRecord(&r.LogHead, r.Epoch, tx.now, e.Raw, frame)
+		} else {
+			addBareEvent(tx, r, e.Raw)
+		}
 	}
 	r.UpdatedAt = tx.now
 	if err := concludeEvents(tx, r, first, b.Events, walk); err != nil {

@@ -21,6 +21,8 @@ type transaction struct {
 	now     event.Time  // log time
 	level   event.Level // the roster's level when the entry began; rules that have changed check it
 
+	frames map[*event.Event][]byte // see [Entry]
+
 	effects xxhash.Digest // a hash of all changes: the next state hash
 
 	asked  map[event.ThreadID]askedBy // interrupts of threads from which this entry has deleted runs

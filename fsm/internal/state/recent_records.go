@@ -34,7 +34,7 @@ type runChunks struct {
 const chunkOverhead = 128
 
 // memoryOf returns the bytes that a recent chunk needs.
-func memoryOf(c *stored.Chunk) int { return chunkOverhead + cap(c.Buf) + 4*cap(c.Starts) }
+func memoryOf(c *stored.Chunk) int { return chunkOverhead + c.Memory() }
 
 func (r *recentChunks) add(s stored.StreamID, c *stored.Chunk) {
 	if r.byRun == nil {

@@ -76,6 +76,9 @@ func writeUntil(ctx context.Context, t *testing.T, cl *client.Client, run event.
 	acked := []string{`{"type":"RUN_STARTED"}`}
 	for seq := uint64(1); !t.Failed(); seq++ {
 		raw := fmt.Sprintf(`{"type":"CUSTOM","name":"n","value":%d}`, seq)
+		if seq%largeEvery == 0 { // nodes compress it for the log, if their level allows that
+			raw = fmt.Sprintf(`{"type":"CUSTOM","name":"n","value":"%9000d"}`, seq)
+		}
 		last := ctx.Err() != nil
 		if last {
 			raw = `{"type":"RUN_FINISHED"}`
@@ -118,3 +121,6 @@ func readAll(t *testing.T, url string, run event.RunID) (raws []string) {
 		}
 	}
 }
+
+// largeEvery says which events of writeUntil are large.
+const largeEvery = 16

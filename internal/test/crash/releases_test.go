@@ -55,6 +55,9 @@ func upgradeDuringWrites(t *testing.T, old string) {
 		await.Until(t, "the nodes have compared their states", func() bool { return clusterOf(g).ComparedIndex > compared })
 	}
 	await.Equal(t, "the level", uint64(event.LevelCurrent), func() uint64 { return clusterOf(g).Level })
+	tailOf := func() int { return len(readAll(t, g.Nodes[0].URL(), "during")) }
+	raised := tailOf()
+	await.Until(t, "a large event is written at the new level", func() bool { return tailOf() > raised+largeEvery })
 	stop()
 	users.Wait()
 

@@ -32,6 +32,10 @@ func content(w *Workload) []string {
 	if w.has(event.LevelSteps) && w.oneIn(4) {
 		return []string{`{"type":"RAW","source":"runlog.record","event":{"step":"s"` + sometimes(w, 3, `,"interrupted":true`) + `}}`}
 	}
+	if w.has(event.LevelConversations) && w.oneIn(8) { // nodes compress it for the log, and it can fill a segment
+		file := `{"type":"CUSTOM","name":"file","value":"` + strings.Repeat(w.name(`a line\n`), of(w, 1000, 1000, 3000, 8000)) + `"}`
+		return append(sometimes(w, 2, content(w)), file)
+	}
 	if w.oneIn(30) { // more than a cancel closes at once
 		var raws []string
 		for range 20 {

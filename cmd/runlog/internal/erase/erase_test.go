@@ -3,7 +3,6 @@
 package erase
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -16,12 +15,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
-
 	"github.com/runlog/runlog/archive"
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/frames"
 	"github.com/runlog/runlog/internal/test/testcluster"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
@@ -99,7 +97,7 @@ func (c *cluster) find(text string, nodes ...int) (found []string) {
 	c.Helper()
 	synctest.Wait()
 	for key, content := range c.bucket.Objects() {
-		if contains(content, text) {
+		if frames.Contains(content, text) {
 			found = append(found, key)
 		}
 	}
@@ -109,7 +107,7 @@ func (c *cluster) find(text string, nodes ...int) (found []string) {
 				return err
 			}
 			content, err := os.ReadFile(path)
-			if contains(content, text) {
+			if frames.Contains(content, text) {
 				found = append(found, path)
 			}
 			return err
@@ -119,24 +117,6 @@ func (c *cluster) find(text string, nodes ...int) (found []string) {
 		}
 	}
 	return found
-}
-
-// contains searches the raw bytes, and all zstd frames in them.
-func contains(content []byte, text string) bool {
-	if bytes.Contains(content, []byte(text)) {
-		return true
-	}
-	magic := []byte{0x28, 0xb5, 0x2f, 0xfd}
-	decoder, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
-	defer decoder.Close()
-	for at := bytes.Index(content, magic); at >= 0; at = bytes.Index(content, magic) {
-		plain, _ := decoder.DecodeAll(content[at:], nil) // it fails at the bytes after the frame
-		if len(plain) > 0 && contains(plain, text) {
-			return true
-		}
-		content = content[at+len(magic):]
-	}
-	return false
 }
 
 const (
@@ -161,6 +141,7 @@ func TestWaitErasesNodesAndBucket(t *testing.T) {
 		c.archiveAll()
 		c.write("waiting", "ana:chat", secret)
 		c.begin("open", "ana:open", secret)
+		c.begin("large", "ana:open", long)
 		if found := strings.Join(c.find(secret, 0), " "); !strings.Contains(found, "packs/") || !strings.Contains(found, ".wal") {
 			c.Fatalf("before the erasure, the text is only in %s", found)
 		}

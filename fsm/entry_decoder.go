@@ -1,0 +1,68 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/rules"
+)
+
+// entryDecoder decodes the entries of the log, and decompresses their events. Only Apply uses it.
+type entryDecoder struct {
+	zstd *zstd.Decoder
+	// events has the decompressed events of the last entry. The next entry overwrites them, so the rules must copy what they keep.
+	events []byte
+}
+
+// spareBytes is the room after its output with which zstd takes its faster path: more than one block.
+const spareBytes = 129 << 10
+
+func newEntryDecoder() entryDecoder {
+	// NewReader fails only for wrong options. Without a reader, it has nothing to close.
+	z, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(2*event.MaxResultBytes))
+	return entryDecoder{zstd: z}
+}
+
+// decode returns the entry with an [event.Append] in the place of each [event.CompressedAppend].
+func (d *entryDecoder) decode(l *raft.Log) (rules.Entry, error) {
+	decoded, err := event.DecodeEntry(l.Data)
+	if err != nil {
+		return rules.Entry{}, err
+	}
+	e := rules.Entry{Index: l.Index, Term: l.Term, Entry: decoded}
+	d.events = d.events[:0]
+	for at, command := range e.Commands {
+		c, ok := command.(*event.CompressedAppend)
+		if !ok {
+			continue
+		}
+		a, err := c.Decompress(d.decompress)
+		if err != nil {
+			return rules.Entry{}, fmt.Errorf("command %d: %w", at, err)
+		}
+		if e.Commands[at] = a; e.Frames == nil {
+			e.Frames = make(map[*event.Event][]byte)
+		}
+		for i := range a.Events {
+			if frame := c.Frame(i); frame != nil {
+				e.Frames[&a.Events[i]] = frame
+			}
+		}
+	}
+	return e, nil
+}
+
+func (d *entryDecoder) decompress(frame []byte, size int) ([]byte, error) {
+	room := size + spareBytes
+	if cap(d.events)-len(d.events) < room { // earlier events of the entry keep the old memory
+		d.events = make([]byte, 0, max(room, min(2*cap(d.events), 2*event.MaxEntryBytes)))
+	}
+	from := len(d.events)
+	d.events = d.events[:from+size]
+	raw, err := d.zstd.DecodeAll(frame, d.events[from:from])
+	return slices.Clip(raw), err
+}

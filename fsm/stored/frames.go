@@ -1,0 +1,59 @@
+package stored
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+)
+
+// framedRecord is a record whose event the log has brought as a frame of zstd. Such records are large. So each has its own memory,
+// and is not copied when its chunk grows.
+type framedRecord struct {
+	at     int // its number in the chunk
+	record []byte
+}
+
+// AddFramedRecord is [Overlay.AddRecord] for an event that is also there as a frame of zstd. The flush stores that frame, and
+// does not compress the event again.
+func (o *Overlay) AddFramedRecord(r *LogHead, epoch event.Epoch, t event.Time, raw, frame []byte) {
+	c := chunkOf(o, r)
+	record := append(appendRecordHeader(nil, epoch, t, len(raw)), raw...)
+	c.framed = append(c.framed, framedRecord{len(c.Starts), record})
+	c.Starts = append(c.Starts, uint32(len(c.Buf)))
+	o.frames[c] = append(o.frames[c], bytes.Clone(frame)) // without the copy, it would keep its whole entry in memory
+	countRecord(o, r, record)
+	o.Grow(segmentKeyBytes) // at most one more segment
+}
+
+// framedBefore returns how many of the first n records are framed.
+func (c *Chunk) framedBefore(n int) int {
+	count, _ := slices.BinarySearchFunc(c.framed, n, func(f framedRecord, n int) int { return cmp.Compare(f.at, n) })
+	return count
+}
+
+// frameOverhead is more than a frame with only the header of a record.
+const frameOverhead = 48
+
+// appendFrames appends the records [from, to), which have size bytes, as the content of a segment of version segmentFramed.
+// frames has the frame of each framed record of the chunk. Only what is between them is compressed.
+func (c *Chunk) appendFrames(value []byte, p *packer, frames [][]byte, from, to, size int) []byte {
+	first, end := c.framedBefore(from), c.framedBefore(to)
+	room := len(c.unframed(from, to)) + frameOverhead
+	for _, frame := range frames[first:end] {
+		room += frameOverhead + len(frame)
+	}
+	value = binary.AppendUvarint(slices.Grow(value, room), uint64(size))
+	for i := first; i < end; i++ {
+		f := c.framed[i]
+		r, n := ReadRecord(f.record)
+		value = p.compress(value, slices.Concat(c.unframed(from, f.at), f.record[:n-len(r.Raw)]))
+		value, from = append(value, frames[i]...), f.at+1
+	}
+	if from < to {
+		value = p.compress(value, c.unframed(from, to))
+	}
+	return value
+}

@@ -1,0 +1,90 @@
+package raftlog
+
+import (
+	"runtime"
+	"slices"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/runlog/runlog/event"
+)
+
+// Events of these sizes are compressed before they go into the log. Smaller ones compress much better together, in their
+// segment. Larger ones are mostly attachments: they hardly shrink, and all other writes would wait while Apply decompresses them.
+const (
+	minCompressedBytes = 8 << 10
+	maxCompressedBytes = event.MaxBatchBytes
+)
+
+// maxCompressions is how many events a node compresses at once. Each keeps about 2 MiB of memory.
+const maxCompressions = 4
+
+// encoder turns proposals into the commands of the log. Any goroutine can use it.
+type encoder struct{ zstd *zstd.Encoder }
+
+func newEncoder() encoder {
+	// NewWriter fails only for wrong options. Without a writer, it has nothing to close.
+	z, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(maxCompressedBytes),
+		zstd.WithAllLitEntropyCompression(true), // otherwise this level stores base64 as it is
+		zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxCompressions)))
+	return encoder{z}
+}
+
+// encode encodes an append for a cluster at that level.
+func (e encoder) encode(a *event.Append, level event.Level) []byte {
+	size := appendSize(a)
+	if !compresses(a, level) {
+		return event.AppendCommand(make([]byte, 0, size), a)
+	}
+	c := a.Compress(func(raw []byte) []byte {
+		if !compressible(raw) {
+			return nil
+		}
+		// A frame that saves nothing is used, too. Otherwise each node would try again.
+		frame := e.zstd.EncodeAll(raw, make([]byte, 0, len(raw)*9/16))
+		size += len(frame) - len(raw)
+		return frame
+	})
+	return event.AppendCommand(make([]byte, 0, size), c)
+}
+
+// encodeAll is encode for several appends. Those that are not compressed share one piece of memory.
+func (e encoder) encodeAll(appends []*event.Append, level event.Level) [][]byte {
+	encoded, size := make([][]byte, len(appends)), 0
+	for i, a := range appends {
+		if compresses(a, level) {
+			encoded[i] = e.encode(a, level)
+		} else {
+			size += appendSize(a)
+		}
+	}
+	all := make([]byte, 0, size)
+	for i, a := range appends {
+		if from := len(all); encoded[i] == nil {
+			all = event.AppendCommand(all, a)
+			encoded[i] = slices.Clip(all[from:])
+		}
+	}
+	return encoded
+}
+
+func compresses(a *event.Append, level event.Level) bool {
+	return level >= event.KindCompressedAppend.Level() && slices.ContainsFunc(a.Events, func(e event.Event) bool { return compressible(e.Raw) })
+}
+
+func compressible(raw []byte) bool {
+	return len(raw) >= minCompressedBytes && len(raw) <= maxCompressedBytes
+}
+
+// appendSize estimates the [event.Size] of an append before it is encoded. For common appends, the estimate is not too small.
+func appendSize(a *event.Append) int {
+	size := 32 + len(a.Run)
+	if a.Producer != nil {
+		size += 32 + len(a.Producer.ID)
+	}
+	for i := range a.Events {
+		h := &a.Events[i].Header
+		size += 16 + len(a.Events[i].Raw) + len(h.ID) + len(h.MessageID) + len(h.Lane)
+	}
+	return size
+}

@@ -1,0 +1,102 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
+)
+
+// spaces returns JSON of that size, which compresses to almost nothing.
+func spaces(size int) string { return `"` + strings.Repeat(" ", size-2) + `"` }
+
+func TestWhichAppendsAreCompressed(t *testing.T) {
+	t.Parallel()
+	e := newEncoder()
+	for _, c := range []struct {
+		size   int
+		level  event.Level
+		sender *event.Sender
+		want   event.Kind
+	}{
+		{minCompressedBytes - 1, event.LevelCurrent, nil, event.KindAppend},
+		{minCompressedBytes, event.LevelConversations, nil, event.KindCompressedAppend},
+		{minCompressedBytes, event.LevelConversations, &event.Sender{}, event.KindCompressedAppend},
+		{minCompressedBytes, event.LevelLifetimes, nil, event.KindAppend},
+		{maxCompressedBytes, event.LevelCurrent, nil, event.KindCompressedAppend},
+		{maxCompressedBytes + 1, event.LevelCurrent, nil, event.KindAppend},
+	} {
+		a := appendOf("r", spaces(c.size))
+		a.Sender = c.sender
+		if got := event.Kind(e.encode(a, c.level)[0]); got != c.want {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+func TestLargeEventsAreCompressedInTheLog(t *testing.T) {
+	t.Parallel()
+	inBubble(t, nil, func(t *testing.T, c *cluster) {
+		await.Pass(5 * time.Second) // a new cluster raises its level
+		large, leader := spaces(100_000), c.nodes[c.leader()]
+		for _, i := range []int{c.leader(), c.follower()} {
+			run := event.RunID(fmt.Sprint("r", i))
+			before, _ := leader.guard.Growth.Counted()
+			r, err := c.nodes[i].Propose(t.Context(), appendOf(run, large))
+			answers := appendAll(t, c.nodes[i].Node, appendOf(run, "1"), appendOf(run, large), appendOf(run, "2"))
+			for _, a := range append(answers, Answer{Result: r, Err: err}) {
+				var l raft.Log
+				if err := errors.Join(a.Err, leader.guard.GetLog(a.Result.Index, &l)); err != nil || len(l.Data) > 1000 {
+					t.Errorf("an entry of %d bytes: %v", len(l.Data), err)
+				}
+			}
+			c.settle()
+			if after, _ := leader.guard.Growth.Counted(); after-before < int64(2*len(large)) {
+				t.Errorf("only %d bytes count for the next snapshot", after-before)
+			}
+			for _, n := range c.nodes {
+				if pending := n.committer.admission.bytes.Load(); pending != 0 || !slices.Equal(n.fake.raws(run), []string{large, "1", large, "2"}) {
+					t.Errorf("%s has other events, or %d pending bytes", n.id, pending)
+				}
+			}
+		}
+	})
+}
+
+func TestLimitsCountDecompressedBytes(t *testing.T) {
+	t.Parallel()
+	inBubble(t, nil, func(t *testing.T, c *cluster) {
+		await.Pass(5 * time.Second) // a new cluster raises its level
+		a, leader := appendOf("r", spaces(event.MaxEntryBytes*2/3)), c.nodes[c.leader()].committer
+		command := leader.encoder.encode(a, event.LevelCurrent)
+		if places, _ := newQueue().add(nil, false, command, command); places[0].group == places[1].group {
+			t.Error("one entry has both appends")
+		}
+		leader.admission.bytes.Add(leader.admission.maxBytes - 100_000)
+		for _, i := range []int{c.leader(), c.follower()} {
+			_, err := c.nodes[i].Propose(t.Context(), a)
+			if all := appendAll(t, c.nodes[i].Node, a)[0].Err; !errors.Is(err, ErrOverloaded) || !errors.Is(all, ErrOverloaded) {
+				t.Errorf("node %d: %v and %v", i, err, all)
+			}
+		}
+	})
+}
+
+// A follower can apply a new level before its leader does.
+func TestLeaderAcceptsWhatAFollowerHasCompressed(t *testing.T) {
+	t.Parallel()
+	behind := &committer{state: new(fakeState), noSpace: new(atomic.Bool), rivalry: new(rivalry)}
+	command := newEncoder().encode(appendOf("r", spaces(minCompressedBytes)), event.LevelCurrent)
+	_, refused := behind.admissible(&group{commands: [][]byte{command, command}, foreign: []bool{true, false}})
+	if refused[0] != nil || !errors.Is(refused[1], ErrUpgrading) {
+		t.Errorf("refused: %v", refused)
+	}
+}
