@@ -10,6 +10,7 @@ import features
 import pytest
 from comparison import Script, plain
 from features import LIMA, chain, loop, says
+from langchain_core.messages import RemoveMessage
 from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import MessagesState
@@ -48,6 +49,12 @@ async def with_old_chat(thread_id: object, graph: Any = None, text: str = "Old")
     graph = (graph or chain(says("Done")).compile()).copy({"checkpointer": InMemorySaver()})
     await graph.ainvoke({"messages": [text]}, config_of(thread_id))
     return graph
+
+
+async def rows_of(graph: Any, thread_id: str, id_prefix: str = "row-") -> list[Any]:
+    old = (await graph.aget_state(config_of(thread_id))).values["messages"]
+    roles = {"human": "user", "ai": "assistant"}
+    return [{"id": id_prefix + one.id, "role": roles[one.type], "content": one.content} for one in old]
 
 
 def moves(graph: Any, config: Any = None) -> Any:
@@ -156,12 +163,73 @@ async def test_only_the_model_gets_the_result_of_an_old_open_call(stage: Stage) 
 @pytest.mark.parametrize("id_prefix", ["", "row-"])
 async def test_messages_that_the_app_imports_too_count_once(stage: Stage, id_prefix: str) -> None:
     graph = await with_old_chat(stage.thread_id)
-    old = (await graph.aget_state(config_of(stage.thread_id))).values["messages"]
-    roles = {"human": "user", "ai": "assistant"}
-    imported = [{"id": id_prefix + one.id, "role": roles[one.type], "content": one.content} for one in old]
+    imported = await rows_of(graph, stage.thread_id, id_prefix)
     await stage.turn(moves(graph), {"messages": imported + question("Old")["messages"]})
     outcome = await stage.turn(moves(graph), "New")
     assert texts(outcome) == [*map(plain, await stage.contents())] == ["Old", "Done …", *CONTINUED]
+
+
+@pytest.mark.parametrize("is_answered_later", [False, True])
+async def test_an_imported_message_without_an_answer_counts_once(stage: Stage, is_answered_later: bool) -> None:
+    graph, config = await with_old_chat(stage.thread_id), config_of(stage.thread_id)
+    await graph.ainvoke({"messages": ["Open"]}, config, interrupt_before=["n0"])
+    rows = await rows_of(graph, stage.thread_id)
+    if is_answered_later:
+        await graph.ainvoke(None, config)
+    outcome = await stage.turn(moves(graph), {"messages": rows + question("New")["messages"]})
+    assert [text for text in texts(outcome) if text != "Done …"] == ["Old", "Open", "New"]
+
+
+async def test_a_repeated_text_is_no_edit(stage: Stage) -> None:
+    graph = await with_old_chat(stage.thread_id, text="Yes")
+    await graph.ainvoke({"messages": ["Old"]}, config_of(stage.thread_id))
+    outcome = await stage.turn(moves(graph), {"messages": question("Yes")["messages"] + question("New")["messages"]})
+    assert [text for text in texts(outcome) if text != "Done …"] == ["Yes", "Old", "Yes", "New"]
+
+
+async def with_three_turns(thread_id: str, saver: Any) -> Any:
+    """Each reply lists what a subgraph remembers."""
+    memory = chain(lambda _: None).compile(checkpointer=True)
+
+    def recall(state: MessagesState) -> Any:
+        known = memory.invoke({"messages": [state["messages"][-1].text]})["messages"]
+        return {"messages": [("ai", "+".join(one.text for one in known))]}
+
+    graph = chain(recall).compile(saver)
+    for text in ("Yes", "Card", "Yes"):
+        await asyncio.to_thread(graph.invoke, {"messages": [text]}, config_of(thread_id))
+    return graph
+
+
+@pytest.mark.parametrize(("id_prefix", "imports"), [("row-", True), ("", True), ("", False)])
+async def test_an_edit_of_an_old_turn_begins_before_it(stage: Stage, id_prefix: str, imports: bool) -> None:
+    graph = await with_three_turns(stage.thread_id, InMemorySaver())
+    rows = await rows_of(graph, stage.thread_id, id_prefix)
+    for at, text, reply in [(4, "Yes", "Yes+Card+Yes"), (2, "Edit", "Yes+Edit"), (0, "Edit", "Edit")]:
+        messages = [*(rows[:at] if imports else ()), rows[at] | {"content": text}]
+        outcome = await stage.take(moves(graph), await stage.ask({"messages": messages}, new_branch=True))
+        assert texts(outcome) == [*(row["content"] for row in rows[:at]), text, reply]
+
+
+async def test_an_edit_of_a_turn_that_the_state_has_trimmed(stage: Stage) -> None:
+    graph = await with_three_turns(stage.thread_id, InMemorySaver())
+    rows = await rows_of(graph, stage.thread_id, "")
+    await graph.aupdate_state(config_of(stage.thread_id), {"messages": [RemoveMessage(row["id"]) for row in rows[:4]]})
+    outcome = await stage.turn(moves(graph), {"messages": rows[:2] + question("Edit")["messages"]})
+    assert texts(outcome) == ["Yes", "Yes", "Edit", "Yes+Edit"]
+
+
+async def test_an_edit_without_older_checkpoints_and_the_way_out(stage: Stage) -> None:
+    graph = await with_three_turns(stage.thread_id, saver := InMemorySaver())
+    rows, checkpoints = await rows_of(graph, stage.thread_id), saver.storage[stage.thread_id][""]
+    for id in sorted(checkpoints)[:-1]:
+        del checkpoints[id]
+    failed = await stage.turn(moves(graph), {"messages": rows[:2] + question("Edit")["messages"]}, "failed")
+    assert failed.error.code == "edit_in_checkpointer"
+    assert "from_checkpointer=False" in str(failed.error)
+    retry = await stage.log.retry(failed.run_id)
+    outcome = await stage.take(lambda run: invoke(run, graph, from_checkpointer=False), retry)
+    assert texts(outcome) == ["Yes", "Yes", "Edit", "Edit"]
 
 
 async def test_a_checkpointer_without_the_option_warns_once(stage: Stage, warned: pytest.LogCaptureFixture) -> None:

@@ -38,6 +38,14 @@ async def read_questions_before(nodes: Nodes, thread_id: str, run_id: str, patie
     return _asked_by(branch["runIds"][:-1], thread)
 
 
+async def read_first_messages(nodes: Nodes, thread_id: str, patience: float) -> list[Json]:
+    """Returns the messages with which the first run of a thread has begun, or none if that run is gone."""
+    runs = (await nodes.read(thread_path(thread_id), messages="false", limit=1, before=1, patience=patience))["runs"]
+    if not runs or not runs[0]["tail"]:
+        return []
+    return [*(await read_branch(nodes, runs[0]["runId"], patience=patience))["messages"]]
+
+
 async def has_deleted_runs(nodes: Nodes, thread_id: str, patience: float) -> bool:
     """Reports whether a run before the open runs of a thread was deleted or purged. Such a run keeps its ordinal."""
     path = thread_path(thread_id)

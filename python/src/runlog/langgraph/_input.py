@@ -8,7 +8,7 @@ from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMe
 from .._call_ids import logged_id, provider_id
 from .._conversation import LEFT_OUT, NOT_ANSWERED, noted, readable, source_of, with_notes
 from .._events import Json, as_text, parse_object
-from ._messages import calls_in, member_of
+from ._messages import calls_in
 
 _BLOCK_TYPES = {"image": "image", "audio": "audio", "video": "video", "document": "file"}
 
@@ -49,20 +49,6 @@ def unseen(conversation: Sequence[Json], given: Collection[str], run_ids: Collec
             or (message["role"] == "assistant" and n > last and not writer_of(message, run_ids))
         )
     ]
-
-
-def covered_by(state: Sequence[Any], conversation: Sequence[Json]) -> set[str]:
-    """Returns the ids of the messages that a copied state stands for, if the app has imported the old chat, too.
-
-    The state can be trimmed, and can have other ids. So all counts up to the last message that both have.
-    """
-    ids, earlier = {member_of(one, "id") for one in state}, conversation[:-1]
-    last_answer = [one for one in state if isinstance(one, AIMessage)][-1:]
-    for at, message in reversed([*enumerate(earlier, 1)]):
-        is_last_answer = message["role"] == "assistant" and any(is_answer(message, one) for one in last_answer)
-        if is_last_answer or message["id"] in ids:
-            return {one["id"] for one in earlier[:at]}
-    return set()
 
 
 def writer_of(message: Json, run_ids: Collection[str]) -> str | None:

@@ -34,9 +34,10 @@ from ._contexts import Contexts
 from ._display import Display
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
-from ._input import covered_by, from_conversation, is_answer, owed_results, unseen, without_known, writer_of
+from ._input import from_conversation, is_answer, owed_results, unseen, without_known, writer_of
 from ._late import LateMessages
 from ._old_chat import OldChat
+from ._overlap import overlap_of
 from ._private import INTERRUPT, streaming_handler
 from ._rejected import Rejected
 from ._reopening import Reopening
@@ -94,6 +95,7 @@ async def invoke(
 
     With `from_checkpointer`, a branch without a checkpoint begins with the state in the graph's own checkpointer,
     unless a run of the thread was deleted or purged. It reads the `thread_id` of `config`, or else that of the run.
+    After an edit of an old message, the branch begins with the state before that turn.
 
     With `stream_custom`, each value for LangGraph's stream writer is stored as progress with the name `data-custom`.
     """
@@ -194,7 +196,7 @@ class _Invocation:
 
     async def run(self, input: Any, context: Any, model: str | None, old_chat: OldChat | None) -> dict[str, Any]:
         if old_chat:
-            await old_chat.copy_to(self._saver)
+            await old_chat.copy_to(self._saver, self._conversation)
         self._saver.rejected = Rejected(await read_rejected(self._execution, self._conversation, model))
         try:
             return await self._run_graph(input, context)
@@ -306,7 +308,7 @@ class _Invocation:
             owed = owed_results(old, self._conversation)
             lacking = {message["id"] for message in (*new, *([] if owed else await self._stopped(old)))}
             if is_copied:  # readers may not have the calls of the old chat, so they get no results
-                lacking -= covered_by(old, conversation)
+                lacking -= overlap_of(old, conversation).covered
             else:
                 owed = await self._shown(owed)
             goes_by_ids = getattr(self._graph.channels.get("messages"), "operator", None) is add_messages

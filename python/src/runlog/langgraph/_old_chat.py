@@ -10,10 +10,12 @@ from langchain_core.runnables.config import merge_configs
 from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, CheckpointTuple
 from langgraph.pregel import Pregel
 
-from .._cluster._history import has_deleted_runs
+from .._cluster._history import has_deleted_runs, read_first_messages
 from .._errors import RunlogError
+from .._events import Json
 from ._format import Operation
-from ._private import ERROR, INTERRUPT, RESUME
+from ._overlap import overlap_of
+from ._private import ERROR, INTERRUPT, PREVIOUS, RESUME
 from ._saver import Saver
 
 T = TypeVar("T")
@@ -35,7 +37,7 @@ class OldChat:
         subgraphs = graph.get_subgraphs(recurse=True)
         self._declared = {"", *(name for name, one in subgraphs if getattr(one, "checkpointer", None) is True)}
 
-    async def copy_to(self, saver: Saver) -> None:
+    async def copy_to(self, saver: Saver, conversation: list[Json]) -> None:
         """Gives a branch without a checkpoint the chat's state, unless that could bring deleted content back.
 
         The copy is one step record, so a new host has all of it or reads the chat again.
@@ -45,9 +47,12 @@ class OldChat:
             return
         if await has_deleted_runs(store.execution.nodes, hold.thread_id, hold.patience):
             return
-        if not (root := await self._newest("")):
+        if not (newest := await self._newest("")):
             return
-        if any(channel == INTERRUPT for _, channel, _ in root.pending_writes or ()):
+        first_input = await read_first_messages(store.execution.nodes, hold.thread_id, hold.patience)
+        if not (root := await self._continued(newest, conversation, first_input)):
+            return
+        if root is newest and any(channel == INTERRUPT for _, channel, _ in root.pending_writes or ()):
             raise RunlogError(
                 "interrupt_in_checkpointer",
                 "The chat has an open interrupt in the graph's own checkpointer. "
@@ -55,9 +60,54 @@ class OldChat:
             )
         operations = await self._operations(saver, "", root)
         for namespace in await self._subgraphs():
-            if saved := await self._newest(namespace):
+            saved = await self._newest(namespace)
+            while saved and root is not newest and saved.metadata["parents"].get("", "") > root.checkpoint["id"]:
+                saved = await self._parent(saved)  # it belongs to a replaced turn
+            if saved:
                 operations += await self._operations(saver, namespace, saved)
         await store.commit(operations)
+
+    async def _continued(
+        self, newest: CheckpointTuple, conversation: list[Json], first_input: list[Json]
+    ) -> CheckpointTuple | None:
+        """Returns the end of the last old turn that the conversation keeps, or None if it keeps none.
+
+        A graph can trim its messages. So if a state has none of an imported chat, an earlier state decides.
+        """
+        was_imported = bool(overlap_of(await self._messages(newest), first_input).covered)
+        shows_old_turns = was_imported or any(one["role"] == "assistant" for one in conversation)
+        saved, ends_turn, is_edited = newest, True, False
+        while True:
+            if ends_turn:
+                overlap = overlap_of(await self._messages(saved), conversation)
+                if overlap.has_replaced:
+                    is_edited = True
+                elif is_edited or overlap.covered or not shows_old_turns:
+                    return saved
+            if not (parent := await self._parent(saved)):
+                break
+            saved, ends_turn = parent, saved.metadata["source"] != "loop"
+        if not is_edited and not was_imported:
+            return newest
+        if saved.parent_config or saved.metadata["source"] == "loop":
+            raise RunlogError(
+                "edit_in_checkpointer",
+                "The conversation replaces an old turn, and the graph's own checkpointer has no state from before it. "
+                "Pass from_checkpointer=False for this chat, so that the graph begins with the conversation alone.",
+            )
+        return None
+
+    async def _messages(self, root: CheckpointTuple) -> Any:
+        values = await self._values("", root)
+        return values.get("messages", values.get(PREVIOUS))
+
+    async def _parent(self, saved: CheckpointTuple) -> CheckpointTuple | None:
+        if not saved.parent_config:
+            return None
+        config: RunnableConfig = {"configurable": self._settings | saved.parent_config["configurable"]}
+        parent = await _read(self._checkpointer.aget_tuple, self._checkpointer.get_tuple, config)
+        # A shallow checkpointer returns its only checkpoint for each id.
+        return parent if parent and parent.checkpoint["id"] != saved.checkpoint["id"] else None
 
     async def _newest(self, namespace: str) -> CheckpointTuple | None:
         config: RunnableConfig = {"configurable": self._settings | {"checkpoint_ns": namespace}}

@@ -10,6 +10,7 @@ from typing import Any
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
 from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import CheckpointMetadata
 from langgraph.prebuilt import ToolNode
 from langgraph.types import Command
 
@@ -27,12 +28,15 @@ _names = LANGGRAPH.require(
     "CONFIG_KEY_SEND",
     "ERROR",
     "INTERRUPT",
+    "PREVIOUS",
     "RESUME",
 )
 # The channels to which LangGraph writes a node's exception, its questions and their answers.
 ERROR: str = _names.ERROR
 INTERRUPT: str = _names.INTERRUPT
 RESUME: str = _names.RESUME
+# The channel with the value that an entrypoint has saved.
+PREVIOUS: str = _names.PREVIOUS
 
 LANGGRAPH.require(
     "langgraph._internal._scratchpad",
@@ -110,16 +114,26 @@ def extend_model_calls(blocking: Callable[[Any], Any], awaiting: Callable[[Any],
         setattr(BaseChatModel, name, functools.wraps(method)(decorate(method)))
 
 
-def continue_at_checkpoints(saver: type, first_step: Callable[[Any, str], int | None]) -> None:
+def continue_at_checkpoints(
+    saver: type,
+    first_step: Callable[[Any, str], int | None],
+    is_new_call: Callable[[Any, RunnableConfig, CheckpointMetadata], bool],
+) -> None:
     """Makes the graphs with a class of checkpointers go on at their checkpoints as if the host had not changed.
 
     LangGraph would run the finished nodes of a subgraph and a finished `error_handler` again, and readers would get
     their messages twice. It would also begin to count `recursion_limit` again. It has no hook for any of this.
     `first_step` gets the checkpointer and a namespace, and returns the step at which that count has begun.
+
+    A subgraph with `checkpointer=True` that has not begun would resume its previous call, and so ignore its input.
+    `is_new_call` gets the checkpointer, the subgraph's config and the metadata of its newest checkpoint.
     """
 
     def begin(loop: Any, call: Callable[[], Any]) -> Any:
         settings, place = loop.config["configurable"], loop.checkpoint_config["configurable"]
+        if settings.get(_names.CONFIG_KEY_RESUMING):
+            is_new = is_new_call(loop.checkpointer, loop.config, loop.checkpoint_metadata)
+            settings[_names.CONFIG_KEY_RESUMING] = not is_new
         if settings.get(_names.CONFIG_KEY_RESUMING, loop.input is None or isinstance(loop.input, Command)):
             is_time_travel = settings.get("checkpoint_ns") in settings.get("checkpoint_map", ())
             if loop.is_nested and not settings.get("checkpoint_id") and not is_time_travel:

@@ -81,6 +81,16 @@ class Saver(BaseCheckpointSaver[int]):
                         return step
         return step
 
+    def is_new_call(self, config: RunnableConfig, newest: CheckpointMetadata) -> bool:
+        """Reports whether an outer graph has made a step since a subgraph's newest checkpoint. An update is no step."""
+        thread, _ = _place_of(config)
+        for namespace, id in config["configurable"].get("checkpoint_map", {}).items():
+            if newest.get("parents", {}).get(namespace, id) != id:
+                outer = self.store.state.checkpoints[thread, namespace].get(id)
+                if not outer or self.load(outer.body)[1]["source"] in ("input", "loop"):
+                    return True
+        return False
+
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, namespace = _place_of(config)
         self.opened.add(namespace)
@@ -235,4 +245,4 @@ def _config(thread: str, namespace: str, id: str) -> RunnableConfig:
     return {"configurable": {"thread_id": thread, "checkpoint_ns": namespace, "checkpoint_id": id}}
 
 
-continue_at_checkpoints(Saver, Saver.first_step)
+continue_at_checkpoints(Saver, Saver.first_step, Saver.is_new_call)
