@@ -22,21 +22,42 @@ func (c *Cache) Reset() { c.transcripts = newThreadTranscripts(roomForLarge()) }
 // threadTranscripts keeps the transcripts of the threads that were read last. Chat pages read the same thread again and
 // again, and between two reads only its newest run changes. So a read processes only the events since the last one.
 type threadTranscripts struct {
-	mu   sync.Mutex
-	byID simplelru.LRUCache[transcriptKey, *threadTranscript]
+	mu sync.Mutex
 	// Transcripts with many files have their own room, so that they do not displace all others.
-	usual, large room
+	usual, large *room
 }
 
 // room limits the bytes of some transcripts, as [projection.MemoryOf] estimates them.
-type room struct{ used, limit int }
+type room struct {
+	byID        simplelru.LRUCache[transcriptKey, *threadTranscript]
+	used, limit int
+}
 
-// roomFor returns the room in which a transcript of this size counts.
+func newRoom(limit int) *room {
+	r := &room{limit: limit}
+	// NewLRU fails only if the size is not positive.
+	r.byID, _ = simplelru.NewLRU(cachedTranscripts, func(_ transcriptKey, t *threadTranscript) { r.used -= t.size })
+	return r
+}
+
+// add removes the transcripts that were not read for the longest time, until the new one fits.
+func (r *room) add(id transcriptKey, t *threadTranscript) {
+	if t.size > r.limit {
+		return // it would displace all others, and then itself
+	}
+	r.byID.Add(id, t)
+	r.used += t.size
+	for r.used > r.limit {
+		r.byID.RemoveOldest()
+	}
+}
+
+// roomFor returns the room for a transcript of this size.
 func (c *threadTranscripts) roomFor(size int) *room {
 	if size > largeTranscriptBytes && size <= c.large.limit {
-		return &c.large
+		return c.large
 	}
-	return &c.usual
+	return c.usual
 }
 
 // roomForLarge returns the limit of all large transcripts.
@@ -51,11 +72,13 @@ func roomForLarge() int {
 func (c *threadTranscripts) entry(id transcriptKey) *threadTranscript {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	t, ok := c.byID.Get(id)
-	if !ok {
-		t = new(threadTranscript)
-		c.byID.Add(id, t)
+	for _, r := range []*room{c.usual, c.large} {
+		if t, ok := r.byID.Get(id); ok {
+			return t
+		}
 	}
+	t := new(threadTranscript)
+	c.usual.add(id, t)
 	return t
 }
 
@@ -67,8 +90,7 @@ func (c *threadTranscripts) take(id transcriptKey) *threadTranscript {
 	return nil
 }
 
-// giveBack unlocks a transcript. If its room is full, it removes the transcripts there that were not read for the
-// longest time.
+// giveBack unlocks a transcript, and puts it into the room for its new size.
 func (c *threadTranscripts) giveBack(id transcriptKey, t *threadTranscript) {
 	size := 0
 	if t.fold != nil {
@@ -77,26 +99,13 @@ func (c *threadTranscripts) giveBack(id transcriptKey, t *threadTranscript) {
 	t.turn.end()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now, ok := c.byID.Peek(id); !ok || now != t {
+	old := c.roomFor(t.size)
+	if now, ok := old.byID.Peek(id); !ok || now != t {
 		return // it was removed meanwhile
 	}
-	c.roomFor(t.size).used -= t.size
-	r := c.roomFor(size)
-	r.used += size
-	if t.size = size; size > r.limit {
-		c.byID.Remove(id) // it would displace all others, and then itself
-	}
-	if r.used <= r.limit {
-		return
-	}
-	for _, key := range c.byID.Keys() { // the oldest first
-		if old, _ := c.byID.Peek(key); c.roomFor(old.size) == r {
-			c.byID.Remove(key)
-		}
-		if r.used <= r.limit {
-			return
-		}
-	}
+	old.byID.Remove(id)
+	t.size = size
+	c.roomFor(size).add(id, t)
 }
 
 // transcriptKey names the transcript of a whole thread, or that of its newest branch.
@@ -137,8 +146,5 @@ type keptBranch struct {
 }
 
 func newThreadTranscripts(largeBytes int) *threadTranscripts {
-	c := &threadTranscripts{usual: room{limit: cachedTranscriptBytes}, large: room{limit: largeBytes}}
-	// NewLRU fails only if the size is not positive.
-	c.byID, _ = simplelru.NewLRU(cachedTranscripts, func(_ transcriptKey, t *threadTranscript) { c.roomFor(t.size).used -= t.size })
-	return c
+	return &threadTranscripts{usual: newRoom(cachedTranscriptBytes), large: newRoom(largeBytes)}
 }

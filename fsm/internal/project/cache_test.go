@@ -22,8 +22,8 @@ func TestLargeTranscriptsDisplaceOnlyEachOther(t *testing.T) {
 		kept.giveBack(key, transcript)
 		var threads []string
 		bytes := 0
-		for _, key := range kept.byID.Keys() {
-			one, _ := kept.byID.Peek(key)
+		for _, key := range append(kept.usual.byID.Keys(), kept.large.byID.Keys()...) {
+			one := kept.entry(key)
 			threads, bytes = append(threads, string(key.thread)), bytes+one.size
 		}
 		if strings.Join(threads, " ") != want || kept.usual.used+kept.large.used != bytes {
