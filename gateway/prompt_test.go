@@ -187,6 +187,25 @@ func TestPromptCountsTheReasoningThatItSends(t *testing.T) {
 	}
 }
 
+func TestAShortenedPromptRestoresNoThinking(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, event.LevelLifetimes)
+	h := serve(t, n)
+	answer := `{"format":"anthropic","model":"m","messageId":"b-1-1","body":{"content":[` +
+		`{"type":"thinking","thinking":"hm","signature":"SIGNED"},{"type":"text","text":"Hi","note":"OWN"}]}}`
+	h.append("a", questionIn("a", `"`+strings.Repeat("long ", 1000)+`"`), finished())
+	h.append("b", questionIn("b", `"Q"`), said("b-1-1-1", "Hi"), stepRecord("model:x#1", answer), finished())
+	h.append("older", questionIn("c", `"Q"`))
+	n.commit(event.RaiseLevel{Level: event.LevelConversations})
+	h.append("newer", questionIn("d", `"Q"`))
+	for query, want := range map[string]bool{"newer&maxChars=2000": false, "newer&maxChars=20000": true, "older&maxChars=2000": true} {
+		got := string(h.get(promptPath + query + "&format=anthropic&model=m").body)
+		if strings.Contains(got, "SIGNED") != want || !strings.Contains(got, "OWN") {
+			t.Errorf("%s: want thinking: %t, got %s", query, want, got)
+		}
+	}
+}
+
 // foldCounter counts the projections that bypass the kept transcripts.
 type foldCounter struct {
 	Reader

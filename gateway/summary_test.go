@@ -113,3 +113,26 @@ func TestTheNoteAfterASummaryHasTheFieldsOfItsModel(t *testing.T) {
 		}
 	}
 }
+
+func TestASummaryLeavesRoomForAQueuedRun(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	create := func(run, members string) {
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":"acme:t",%s,"input":{"messages":[{"id":%[1]q,"role":"user","content":"Q"}]}}`, run, members))
+	}
+	isDue := func() bool {
+		return strings.Contains(string(h.get("/v1/runs/head"+shortPath+"&aboveChars=9").body), "nextSummary")
+	}
+	h.append("open", questionIn("open", `"Q"`))
+	create("edit", `"newBranch":true`)
+	h.append("edit", finished())
+	create("queued", `"onBusy":"enqueue"`)
+	create("head", `"onBusy":"allow"`)
+	if isDue() {
+		t.Error("a summary would cover the place of the queued run")
+	}
+	h.do("POST", "/v1/runs/queued/cancel", "{}")
+	if !isDue() {
+		t.Error("no summary is due after the queued run has ended")
+	}
+}

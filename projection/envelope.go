@@ -51,6 +51,9 @@ type Rehydration struct {
 	// reasoning, activities and untrusted messages. The envelope includes reasoning only if a provider signed it,
 	// together with the message that follows it.
 	Kept, Omitted int
+	// WithoutThinking says that the messages were shortened, so that Anthropic rejects the thinking of restored answers. Only
+	// [Packing.Weighed] sets it.
+	WithoutThinking bool
 }
 
 // Envelope packs a transcript for a new run. The result has at most maxChars characters (Unicode code points).
@@ -118,7 +121,7 @@ func (p Packing) pack(msgs []*message, turns, kept []turn) ([]turn, Rehydration)
 	r.Omitted -= r.Kept
 	whole := slices.EqualFunc(kept, turns, func(a, b turn) bool { return slices.Equal(a.messages, b.messages) })
 	if p.Format == EnvelopeAnthropic && !whole {
-		kept = withoutReasoning(kept)
+		kept, r.WithoutThinking = withoutReasoning(kept), p.Weighed
 	}
 	return kept, r
 }

@@ -24,6 +24,7 @@ type ShortConversation struct {
 	whole   *transcriptFold
 	weighed bool        // see [SummarizedBranch]
 	runs    []ThreadRun // only with weighed
+	queued  uint64      // see [ThreadFold.Queued]
 }
 
 // Summarized returns the short conversation of a transcript. Without a summary, it has all messages.
@@ -37,7 +38,7 @@ func Summarized(transcript Fold) ShortConversation {
 // SummarizedBranch is [Summarized] for a run from [event.LevelConversations] on. The first fold must be the transcript. Older
 // reasoning stays unless Anthropic can have signed it, and characters count as for [Packing.Weighed].
 func SummarizedBranch(branch ThreadFold) ShortConversation {
-	return withSummary(ShortConversation{Transcript: branch.Folds[0], weighed: true, runs: branch.Runs})
+	return withSummary(ShortConversation{Transcript: branch.Folds[0], weighed: true, runs: branch.Runs, queued: branch.Queued})
 }
 
 // withSummary takes a conversation that still has all messages.

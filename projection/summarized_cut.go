@@ -52,14 +52,16 @@ func (s ShortConversation) cover(parts [][]*message, limits SummaryLimits) (cove
 		}
 		return ofTurns(w.fileBytes)(part)
 	}
-	covered = fittingChars(w, parts, limits.AboveChars)
-	if covered == len(parts) && fitting(slices.All(parts), maxFileBytes, fileBytes) == len(parts) {
+	withinLimit := fittingChars(w, parts, limits.AboveChars)
+	if withinLimit == len(parts) && fitting(slices.All(parts), maxFileBytes, fileBytes) == len(parts) {
 		return 0, nil
 	}
-	kept := min(fitting(slices.Backward(parts), limits.KeepChars, ofTurns(w.chars)), fitting(slices.Backward(parts), keptFileBytes, fileBytes))
-	covered = min(covered, len(parts)-max(1, kept))
-	covered = fitting(slices.All(parts[:covered]), limits.AboveChars, func(part []*message) int { return jsonChars(summaryInputOf(part).cut(noTextLimits)) })
-	covered = min(max(1, covered), s.settled(parts))
+	keptByChars := fitting(slices.Backward(parts), limits.KeepChars, ofTurns(w.chars))
+	keptByFiles := fitting(slices.Backward(parts), keptFileBytes, fileBytes)
+	kept := max(1, min(keptByChars, keptByFiles))
+	older := parts[:min(withinLimit, len(parts)-kept)]
+	inOneCall := max(1, fitting(slices.All(older), limits.AboveChars, inputChars))
+	covered = min(inOneCall, s.settled(parts))
 	return covered, summaryInputOf(slices.Concat(parts[:covered]...)).within(limits.AboveChars)
 }
 

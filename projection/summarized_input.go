@@ -27,8 +27,31 @@ type passage struct {
 	stays bool // the previous summary, or the note for a file
 }
 
+// textKind names the texts that are shortened together.
+type textKind int
+
+const (
+	resultTexts textKind = iota
+	argumentTexts
+	otherTexts
+)
+
+// cutStages has the order in which texts are shortened, and the bytes that each stage leaves of a text.
+var cutStages = []struct {
+	kind  textKind
+	least int
+}{
+	{resultTexts, 500}, {argumentTexts, 500}, {otherTexts, 2000},
+	{resultTexts, 20}, {argumentTexts, 20}, {otherTexts, 200},
+}
+
 // textLimits has the most bytes that stay of each text of a kind.
-type textLimits struct{ results, arguments, others int }
+type textLimits [otherTexts + 1]int
+
+func (l textLimits) raised(kind textKind, bytes int) textLimits {
+	l[kind] += bytes
+	return l
+}
 
 var noTextLimits = textLimits{math.MaxInt, math.MaxInt, math.MaxInt}
 
@@ -72,21 +95,13 @@ func (in summaryInput) within(room int) []*message {
 		return whole
 	}
 	room = max(room, summary+room/2)
-	for _, stage := range []struct {
-		limit *int
-		least int
-	}{
-		{&limits.results, 500}, {&limits.arguments, 500}, {&limits.others, 2000},
-		{&limits.results, 20}, {&limits.arguments, 20}, {&limits.others, 200},
-	} {
-		most := min(*stage.limit, utf8.UTFMax*room)
-		exceeds := func(more int) bool {
-			*stage.limit = stage.least + more
-			return jsonChars(in.cut(limits)) > room
-		}
-		if !exceeds(0) {
-			*stage.limit = stage.least + max(0, sort.Search(most-stage.least, exceeds)-1)
-			return in.cut(limits)
+	fits := func(limits textLimits) bool { return jsonChars(in.cut(limits)) <= room }
+	for _, stage := range cutStages {
+		most := min(limits[stage.kind], utf8.UTFMax*room)
+		limits[stage.kind] = stage.least
+		if fits(limits) {
+			tooMany := sort.Search(most-stage.least, func(more int) bool { return !fits(limits.raised(stage.kind, more)) })
+			return in.cut(limits.raised(stage.kind, max(0, tooMany-1)))
 		}
 	}
 	shortest := in.cut(limits)
@@ -95,6 +110,9 @@ func (in summaryInput) within(room int) []*message {
 	}
 	return shortest
 }
+
+// inputChars returns the size of some messages for the model that writes a summary, before any cut.
+func inputChars(msgs []*message) int { return jsonChars(summaryInputOf(msgs).cut(noTextLimits)) }
 
 func jsonChars(msgs []*message) int { return utf8.RuneCount(appendMessages(nil, msgs)) }
 
@@ -108,9 +126,9 @@ func (in summaryInput) cut(limits textLimits) []*message {
 
 // cut returns a copy. The texts that fit keep their bytes.
 func (m inputMessage) cut(limits textLimits) *message {
-	short, limit := *m.whole, limits.others
+	short, limit := *m.whole, limits[otherTexts]
 	if short.role == roleTool {
-		limit = limits.results
+		limit = limits[resultTexts]
 	}
 	if text, isCut := m.content(limit); isCut {
 		short.setText(text)
@@ -120,7 +138,7 @@ func (m inputMessage) cut(limits textLimits) *message {
 	}
 	short.calls = slices.Clone(short.calls)
 	for i, c := range short.calls {
-		if text, isCut := withoutMiddle(m.arguments[i], limits.arguments); isCut {
+		if text, isCut := withoutMiddle(m.arguments[i], limits[argumentTexts]); isCut {
 			short.calls[i] = &call{id: c.id, name: c.name, args: bodyOf(`{"cut":` + quote(text) + `}`)}
 		}
 	}

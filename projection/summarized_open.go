@@ -4,12 +4,12 @@ import "slices"
 
 // settled counts the first parts that no earlier open run can change. A summary would hide what such a run still adds.
 func (s ShortConversation) settled(parts [][]*message) int {
-	open := slices.IndexFunc(s.runs, func(r ThreadRun) bool { return !r.Ended })
-	if open < 0 || open == len(s.runs)-1 {
+	open, later := s.firstOpen()
+	if len(later) == 0 {
 		return len(parts)
 	}
-	sinceOpen := make(map[uint64]bool)
-	for _, r := range s.runs[open:] {
+	sinceOpen := map[uint64]bool{open: true}
+	for _, r := range later {
 		sinceOpen[r.Number] = true
 	}
 	unanswered, asked := s.whole.conv.openCalls(), make(map[string]bool)
@@ -21,7 +21,7 @@ func (s ShortConversation) settled(parts [][]*message) int {
 			run := s.whole.names.runOf(keyOf(m.id))
 			switch {
 			case m.isSummary:
-			case sinceOpen[run] && at == 0 && run != s.runs[open].Number:
+			case sinceOpen[run] && at == 0 && run != open:
 				return max(0, i-1) // the open run has no message yet, and will continue the part before
 			case sinceOpen[run]:
 				return i
@@ -31,4 +31,17 @@ func (s ShortConversation) settled(parts [][]*message) int {
 		}
 	}
 	return len(parts)
+}
+
+// firstOpen returns the number of the first run that is open or queued, and the runs of the branch after it.
+func (s ShortConversation) firstOpen() (number uint64, later []ThreadRun) {
+	for i, r := range s.runs {
+		switch {
+		case s.queued != 0 && s.queued < r.Number:
+			return s.queued, s.runs[i:]
+		case !r.Ended:
+			return r.Number, s.runs[i+1:]
+		}
+	}
+	return 0, nil
 }

@@ -11,6 +11,9 @@ type ThreadFold struct {
 	// Missing is the run at which a chain of parents stopped, because it is not a run of the thread, or was deleted. It
 	// is empty if the chain is complete, and for a whole thread.
 	Missing event.RunID
+	// Queued is the [ThreadRun.Number] of the oldest run that still waits for its turn before the head of a branch, or 0. Its
+	// messages can later appear between those of Runs.
+	Queued uint64
 }
 
 // ThreadRun is a run and the number of its events that were processed.

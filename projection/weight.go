@@ -19,15 +19,17 @@ type scale struct {
 	anyFormat bool
 }
 
-func (s scale) chars(t turn) int { return s.weigh(t, s.providerWriter.chars) }
+func (s scale) chars(t turn) int { return s.weigh(t, s.providerWriter.chars, export.File.Chars) }
 
-func (s scale) mostChars(t turn) int { return s.weigh(t, s.providerWriter.mostChars) }
+func (s scale) mostChars(t turn) int {
+	return s.weigh(t, s.providerWriter.mostChars, export.File.MostChars)
+}
 
 // weigh returns the characters of a turn. textChars gets the turn with notes in place of its binary files.
-func (s scale) weigh(t turn, textChars func(turn) int) (n int) {
+func (s scale) weigh(t turn, textChars func(turn) int, fileChars func(export.File) int) (n int) {
 	t = t.withNotes(func(_ *message, f export.File) bool {
 		if s.sends(f) {
-			n += f.Chars()
+			n += fileChars(f)
 		}
 		return true
 	})

@@ -23,7 +23,8 @@ type PromptOptions struct {
 	// A binary file counts as an estimate. The user's newest message keeps its files even above the limit.
 	MaxChars int
 	// WithoutThinking leaves out Anthropic's thinking, whose signature covers all that came before it. Set it if you change
-	// earlier messages, the system prompt or the tools. A prompt that MaxChars has shortened never has thinking.
+	// earlier messages, the system prompt or the tools. A prompt that MaxChars has shortened has no thinking, except
+	// with Model in a run that has begun below level 14.
 	WithoutThinking bool
 }
 

@@ -43,7 +43,8 @@ func (s *answerSearch) in(ctx context.Context, read *promptRead) ([]export.Answe
 	}
 	for _, ofMessage := range ids {
 		for _, id := range ofMessage {
-			if s.wanted[id] = true; isOlder(ofMessage) {
+			s.wanted[id] = true
+			if isOlder(ofMessage) {
 				older[id] = true
 			}
 		}

@@ -22,6 +22,7 @@ type cursorForm struct {
 
 // A forgotten thread begins again with the ordinal 0, but Go clients drop events whose cursors do not rise. So a reader that stays
 // connected gets cursors that are one lap higher. The laps are in bits that no thread reaches, below those of the era.
+// has_deleted_runs of the Python package reads the bits below them as the number of runs that the thread has had.
 const (
 	lap     event.Ordinal = 1 << 32
 	lapBits               = 0xff * lap

@@ -124,6 +124,11 @@ func (q *promptQuery) answer(ctx context.Context, runs Records, cache answerCach
 			return nil, err
 		}
 	}
+	if read.WithoutThinking {
+		for i, a := range options.Answers {
+			options.Answers[i] = a.WithoutThinking()
+		}
+	}
 	p := export.Convert(read.Messages, q.format, options)
 	b := response.AppendString([]byte(`{"threadId":`), string(q.thread))
 	b = fmt.Appendf(b, `,"format":%q,"kept":%d,"omitted":%d,"pictures":[`, q.format, read.Kept, read.Omitted)

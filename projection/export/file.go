@@ -81,6 +81,14 @@ func (f File) Chars() int {
 	return pageChars
 }
 
+// MostChars returns an upper limit of [File.Chars], without counting the pages of a PDF.
+func (f File) MostChars() int {
+	if f.encoded != "" && f.head.isPDF() {
+		return len(f.encoded) + fileFramingChars
+	}
+	return f.Chars()
+}
+
 func (f File) charsOfData() int {
 	size := base64.RawStdEncoding.DecodedLen(len(f.encoded))
 	is := func(kind string) bool { return f.head.kind == kind || strings.HasPrefix(f.head.mime, kind+"/") }

@@ -38,7 +38,7 @@ func TestEstimatesOfFiles(t *testing.T) {
 		data := base64.StdEncoding.EncodeToString(append([]byte(c.head), make([]byte, c.bytes-len(c.head))...))
 		for from, value := range map[string]string{"data": data, "url": "data:" + c.mime + ";base64," + data} {
 			f, ok := FileOf(fmt.Appendf(nil, `{"type":%q,"source":{"type":%q,"mimeType":%q,"value":"%s"}}`, c.kind, from, c.mime, value))
-			if !ok || f.Chars() != c.chars || f.Bytes() != len(data) {
+			if !ok || f.Chars() != c.chars || f.MostChars() < c.chars || f.Bytes() != len(data) {
 				t.Errorf("%s of %d bytes as %s: %d characters and %d bytes, want %d characters", c.mime, c.bytes, from, f.Chars(), f.Bytes(), c.chars)
 			}
 		}

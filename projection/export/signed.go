@@ -22,6 +22,14 @@ func (a Answer) HasSignedThinking() bool {
 	return slices.ContainsFunc(a.pieces, func(piece json.RawMessage) bool { return containsSignature(piece, signatureDepth) })
 }
 
+// WithoutThinking returns a copy of an answer in Anthropic's format, without its thinking.
+func (a Answer) WithoutThinking() Answer {
+	a.pieces = slices.DeleteFunc(slices.Clone(a.pieces), func(piece json.RawMessage) bool {
+		return block{Type: text(piece, "type")}.isThinking()
+	})
+	return a
+}
+
 // IsSignedThinking reports whether a reasoning message of a transcript can be Anthropic's signed thinking.
 func IsSignedThinking(reasoning json.RawMessage) bool {
 	encrypted, metadata := text(reasoning, "encryptedValue"), member(reasoning, "metadata")

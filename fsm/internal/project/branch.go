@@ -46,9 +46,22 @@ func (rd *ProjectionReader) foldBranchOnce(ctx context.Context, id event.RunID, 
 		to = *at
 	}
 	fold, err := rd.foldRuns(ctx, runs, kind, to)
-	out = projection.ThreadFold{Folds: []projection.Fold{fold}, Runs: threadRuns(runs), Missing: missing}
+	out = projection.ThreadFold{Folds: []projection.Fold{fold}, Runs: threadRuns(runs), Missing: missing, Queued: queuedBefore(all, id)}
 	out.Runs[len(runs)-1].Tail = to
 	return out, isSettled(all, runs), err
+}
+
+// queuedBefore returns [projection.ThreadFold.Queued]. runs are those of one thread, in order of creation.
+func queuedBefore(runs []*state.RunRead, head event.RunID) uint64 {
+	for _, s := range inTurnOrder(runs) {
+		if s.Run.ID == head {
+			break
+		}
+		if s.Run.Dispatch.Unheard() && !s.Run.Ended() {
+			return uint64(s.Run.Ordinal) + 1
+		}
+	}
+	return 0
 }
 
 // readBranchCandidates reads the runs that can be on the branch of a run. The first run of a thread follows no other, unless it
