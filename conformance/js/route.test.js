@@ -580,10 +580,29 @@ describe("fromPage", () => {
     assert.deepEqual([paid, (await client().thread(app.id)).interrupts.map(({ status }) => status).sort()], [[], ["cancelled", "cancelled", "pending"]]);
   });
 
+  it("reads no other branch for a message that follows a queued one", async (t) => {
+    const app = start(t, {}), options = /** @type {const} */ ({ agent: "absent", fromPage: true, onBusy: "enqueue" });
+    await (await app.post({ messages: [said("replaced")] }, options)).body?.cancel();
+    const { runId } = await app.newest();
+    await client().cancel(runId);
+    for (const ids of [["a"], ["a", "b"]]) await (await app.post({ messages: ids.map((id) => said(id)) }, options)).body?.cancel();
+    const fetch = t.mock.fn(cluster.fetch), log = runlog(cluster.urls, { access, tenant: "shop", fetch });
+    await (await chatResponse(log, { id: app.id, messages: [said("a"), said("b"), said("c")] }, options)).body?.cancel();
+    assert.deepEqual(fetch.mock.calls.map((one) => String(one.arguments[0])).filter((url) => url.includes(encodeURIComponent(runId))), []);
+  });
+
   it("rejects a request that lacks the page's list", async () => {
     await assert.rejects(chatResponse(client(), { id: "a", message: said("a") }, { fromPage: true }), /TypeError.* with message/);
     await assert.rejects(chatResponse(client(), { id: "a", messages: [said("a")] }, { fromPage: true, fromTable: true }), /TypeError.* with fromTable/);
   });
+});
+
+it("a repeated request leaves a queued edit alone", async (t) => {
+  const app = start(t, {});
+  for (const [id, key] of [["a", "a"], ["b", "900"], ["b", "90"], ["b", "900"]]) {
+    await (await app.post({ message: { ...said(key), id } }, { agent: "absent", onBusy: "enqueue", key })).body?.cancel();
+  }
+  assert.deepEqual((await client().thread(app.id)).queued?.map(({ messages }) => messages[0].content), ["90"]);
 });
 
 it("the host of the guide gets the body, also after an approval that bypasses the route", async (t) => {

@@ -12,7 +12,7 @@ let cluster;
 let key = "";
 before(async () => {
   cluster = await startCluster({ secure: true, single: true });
-  key = cluster.key("--tenant", "shop", "--may", "read,write,create");
+  key = cluster.key("--tenant", "shop", "--may", "read,write,create,delete");
 });
 after(() => cluster.stop());
 
@@ -34,7 +34,8 @@ async function start(t, runs) {
   }
   return {
     page, threadId, submit, answered,
-    serve: () => void host.serve((run) => invoke(run, chat, { adapter: scripted(), tools }), { prefix: threadId }),
+    /** @param {(run: any) => any} [agent] */
+    serve: (agent = (run) => invoke(run, chat, { adapter: scripted(), tools })) => void host.serve(agent, { prefix: threadId }),
     /** @param {any[]} messages @param {string} [shownRunId] */
     say: async (messages, shownRunId) => answered(await submit(messages, { shownRunId })),
   };
@@ -72,13 +73,45 @@ it("an edit replaces a queued message", async (t) => {
   assert.equal((await answered(runId)).asked, "a,90");
 });
 
-it("an edit replaces a running message and the queued ones after it", async (t) => {
+it("a repeated or rejected request leaves a queued edit alone", async (t) => {
   const { serve, submit, answered } = await start(t);
-  await submit([said("a", "900")]);
-  await submit([said("a", "900"), said("b")]);
-  const runId = await submit([said("a", "90")]);
+  await submit([said("a")]);
+  const first = () => submit([said("a"), said("b", "900")], { key: "1" }), replaced = await first();
+  const runId = await submit([said("a"), said("b", "90")], { key: "2" });
+  assert.equal(await first(), replaced);
+  await assert.rejects(submit([said("a"), said("b", "9")], { limit: "none" }), TypeError);
   serve();
-  assert.equal((await answered(runId)).asked, "90");
+  assert.equal((await answered(runId)).asked, "a,90");
+});
+
+for (const runs of [undefined, { onBusy: "enqueue" }]) {
+  it(`an edit cancels a running message and the queued ones after it${runs ? ", also if the ticket sets onBusy" : ""}`, async (t) => {
+    const { page, threadId, serve, submit, answered } = await start(t, runs);
+    await submit([said("a", "900")]);
+    await submit([said("a", "900"), said("b")]);
+    const runId = await submit([said("a", "90")]);
+    serve();
+    assert.equal((await answered(runId)).asked, "90");
+    assert.deepEqual((await page.thread(threadId)).runs.map(({ status }) => status), ["completed", "cancelled", "cancelled"]);
+  });
+}
+
+it("an edit counts after the deletion of the last run that the tab has shown", async (t) => {
+  const { serve, say } = await start(t);
+  serve();
+  const a = await say([said("a")]), b = await say([...a.messages, said("card")]), c = await say([...b.messages, said("c")]);
+  const headers = { Authorization: `Bearer ${key}` };
+  assert.ok((await cluster.fetch(`${cluster.urls[0]}/v1/runs/shop:${c.shownRunId.replace(/^shop:/, "")}`, { method: "DELETE", headers })).ok);
+  assert.equal((await say([...a.messages, said("edit")], c.shownRunId)).asked, "a,edit");
+});
+
+it("an edit leaves the approval of an earlier turn open", async (t) => {
+  const { page, threadId, serve, say } = await start(t);
+  serve((run) => (run.messages.length === 1 ? run.interrupt("sure", { reason: "approval" }) : undefined));
+  await say([said("a")]);
+  await say([said("a"), said("b")]);
+  assert.equal((await say([said("a"), said("b", "B")])).asked, "a,B");
+  assert.deepEqual((await page.thread(threadId)).interrupts.map(({ status }) => status), ["pending"]);
 });
 
 it("an edit cancels the approval that it replaces, also if the ticket sets onBusy", async (t) => {

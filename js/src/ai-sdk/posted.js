@@ -56,6 +56,8 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
     async choose(thread, newest) {
       if (!fromPage) return newest;
+      const queued = toUIMessages({ messages: (thread.queued ?? []).flatMap(({ messages }) => messages), interrupts: [] });
+      if (upTo(queued, earlier)) return newest;
       return (await findBranch(nodes, thread, newest, (branch) => upTo(toUIMessages(branch), earlier) !== undefined)) ?? newest;
     },
     async edit(logged, thread, rewrite) {

@@ -1,5 +1,6 @@
 // What a request of a chat asks the log for.
 import { askAsAllowed } from "../client/ask.js";
+import { cancelsOf, tryQueuedEdit } from "../client/replace.js";
 import { placeAfter } from "../cluster/branches.js";
 import { copiesOf } from "../cluster/copies.js";
 import { readBranch, readThread } from "../cluster/history.js";
@@ -102,6 +103,8 @@ async function sendQuestion(log, request) {
   if (waiting) {
     const logged = waiting.messages.find(({ id }) => id === last.id);
     if (markOf(logged).answerId === chosenIds.get(last) && JSON.stringify(logged?.content) === JSON.stringify(fromQuestion(last).content)) return waiting.runId;
+    const asked = await tryQueuedEdit(thread, waiting, fromQuestion(last), (messages, place) => ask(log, request, { messages }, place));
+    if (asked) return asked;
     await cancel(log, waiting.runId, request.signal); // the user has edited the question before its turn
     return sendQuestion(log, request);
   }
@@ -121,7 +124,7 @@ async function sendQuestion(log, request) {
   if (posted && row.role === "assistant" && !rewrite.logged.includes(row)) added.splice(-1, 0, ...withRowVersion(outputsOf(row, posted), thread));
   const appended = canQueue && branch === newest ? { onBusy: /** @type {const} */ ("enqueue") } : placeAfter(branch);
   const interrupts = [...new Set([...newest.interrupts, ...branch.interrupts])];
-  return ask(log, request, { messages: added, resume: resumeOf({ interrupts }, []) }, { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) });
+  return ask(log, request, { messages: added, resume: cancelsOf(interrupts) }, { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) });
 }
 
 /**
@@ -155,7 +158,7 @@ async function sendDecisions(log, request) {
   const again = withoutOldApprovals(edited, answer, thread);
   if (again) {
     const { messages, place } = await rewrite.to(again.messages), { parts, first } = again;
-    return ask(log, request, { messages: versioned(messages), resume: resumeOf(branch, []) }, place ?? {}).then((runId) => ({ ...reply, runId, parts, first }), fallback(reply, "thread_busy"));
+    return ask(log, request, { messages: versioned(messages), resume: cancelsOf(branch.interrupts) }, place ?? {}).then((runId) => ({ ...reply, runId, parts, first }), fallback(reply, "thread_busy"));
   }
   const continues = rewrite.logged.at(-1)?.id === answer.id;
   const input = continues ? await continuation(log, run, branch, rewrite.logged.at(-1), answer) : undefined;
@@ -192,7 +195,7 @@ export async function eventAt(nodes, runId, offset, init) {
 
 /**
  * resumeOf answers all open interrupts. The conversation goes on, so those without a decision are cancelled.
- * @param {Pick<Branch, "interrupts">} branch
+ * @param {Branch} branch
  * @param {any[]} parts of the page's answer
  */
 function resumeOf({ interrupts }, parts) {

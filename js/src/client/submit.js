@@ -5,6 +5,7 @@ import { asSent, readBranch, readThread } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { fallback } from "../error.js";
 import { askAsAllowed } from "./ask.js";
+import { cancelAhead, cancelsOf, tryQueuedEdit } from "./replace.js";
 /** @import { Branch, Client, Json, Nodes, Thread } from "../types.js" */
 
 /**
@@ -43,6 +44,8 @@ export async function submit(log, input, given) {
   if (waiting) {
     const isRepeated = waiting.messages.some(({ id, content }) => id === last.id && JSON.stringify(content) === JSON.stringify(last.content));
     if (isRepeated) return tenant.received({ runId: waiting.runId, threadId: thread.threadId });
+    const asked = await tryQueuedEdit(thread, waiting, last, (messages, place) => log.ask({ ...input, messages, resume: undefined }, { ...options, ...place }));
+    if (asked) return asked;
     await log.cancel(waiting.runId, { signal }); // the user has edited the message before its turn
     return submit(log, input, given);
   }
@@ -54,7 +57,12 @@ export async function submit(log, input, given) {
   const { branch, at } = cut, kept = branch.messages.slice(0, at);
   const { place, lacking } = at < branch.messages.length ? await placeFor(nodes, thread, branch, kept) : { place: placeAfter(branch), lacking: [] };
   const messages = [...lacking, ...without(said, kept)];
-  return askAsAllowed(log, { ...input, messages, resume: cancelsOf(newest) }, { ...options, ...place, onBusy: "interrupt" });
+  const keptRuns = "parentRunId" in place ? branch.runIds.slice(0, branch.runIds.indexOf(place.parentRunId) + 1) : [];
+  const dismissed = new Set(input.resume?.map(({ interruptId }) => interruptId));
+  const resume = cancelsOf(newest.interrupts.filter(({ runId, interruptId }) => !keptRuns.includes(runId) || dismissed.has(interruptId)));
+  const run = await askAsAllowed(log, { ...input, messages, resume }, { ...options, ...place, onBusy: "interrupt" });
+  if (thread.activeRun) await cancelAhead(log, run, signal); // a ticket can turn `interrupt` into `enqueue`
+  return run;
 }
 
 /**
@@ -96,7 +104,8 @@ function cutAtEdit(branch, { said, resumes }) {
  */
 async function cutOfList(nodes, thread, newest, page) {
   const { said, turn, shownRunId } = page;
-  const shown = shownRunId && (await shownBranch(nodes, thread, newest, shownRunId).catch(fallback(undefined, "run_not_found", "run_deleted")));
+  // If the shown run is deleted, a list that ends with a logged turn was cut, too.
+  const shown = shownRunId && (await shownBranch(nodes, thread, newest, shownRunId).catch(fallback(newest, "run_not_found", "run_deleted")));
   if (!shown || !shown.messages.some(isUser)) return undefined;
   const [question, ...answer] = lastTurnOf(shown.messages);
   if (has(said.slice(0, -1), question) || newest.messages.findLast(isUser)?.id === said.at(-2)?.id) {
@@ -148,10 +157,4 @@ function hasAnswer(branch, [question, ...answer]) {
   const bounds = boundsOf(branch, question);
   const ids = new Set(answer.filter(({ role }) => role !== "tool").map(({ id }) => asSent(id))); // models repeat the ids of calls
   return bounds !== undefined && branch.messages.slice(bounds.start, bounds.end).some(({ id }) => ids.has(asSent(id)));
-}
-
-/** cancelsOf closes the interrupts of a branch that the user leaves, so that nobody can approve a replaced call. @param {Branch} branch */
-function cancelsOf({ interrupts }) {
-  const open = interrupts.filter(({ status }) => status === "pending" || status === "expired");
-  return open.length > 0 ? open.map(({ interruptId }) => ({ interruptId, status: "cancelled" })) : undefined;
 }
