@@ -1,3 +1,3 @@
-// Package docs has the manual that each node serves: the stored pages, the OpenAPI document, the addresses of pages
-// that have moved, and the code that puts generated tables into the pages.
+// Package docs has the manual that each node serves: the pages, the OpenAPI document, and the addresses of pages that
+// have moved.
 package docs

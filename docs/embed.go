@@ -8,7 +8,7 @@ import "embed"
 //go:embed openapi.json
 var OpenAPI []byte
 
-// Pages are the pages of the documentation in Markdown, and the files that they link. [Fill] adds their generated tables.
+// Pages are the pages of the documentation in Markdown, and the files that they link.
 //
 //go:embed README.md openapi.yaml web-page.png adr explanation howto internals reference tutorial
 var Pages embed.FS

@@ -73,7 +73,6 @@ var Moved = map[string]string{
 	"reference/durable-streams.md":   "reference/protocols.md#durable-streams",
 	"reference/export-and-import.md": "reference/protocols.md#import-and-export",
 	"reference/http.md":              "reference/api.md",
-	"reference/metrics.md":           "howto/monitor.md#metrics",
 	"reference/search.md":            "reference/api.md#search-and-statistics",
 	"reference/streams-runs.md":      "reference/protocols.md#runs-as-streams",
 	"reference/subscriptions.md":     "reference/protocols.md#subscriptions",

@@ -3,7 +3,7 @@ info:
   title: runlog
   version: "1"
   description: >-
-    A Raft-replicated, append-only log of AG-UI runs. Any node answers any request. Event JSON is
+    A Raft-replicated, append-only log of AG-UI runs. Any node accepts any request. Event JSON is
     stored and returned byte for byte. Unknown query parameters and top-level fields are ignored, and the response lists them
     in the header Runlog-Ignored. With the header "Prefer: handling=strict", such a request gets 400 and has no effect.
     The response to a strict request has "Preference-Applied: handling=strict". Older nodes ignore the preference.
@@ -24,7 +24,7 @@ tags:
   - name: runs
     description: Create, list, cancel, retry and delete runs.
   - name: threads
-    description: Conversations and their questions.
+    description: Conversations and their interrupts.
   - name: search
     description: Find messages, and count runs, tool calls and tokens.
   - name: schedules
@@ -40,9 +40,9 @@ tags:
   - name: cluster
     description: For operators. Nodes, retention, the archive and backups.
   - name: service
-    description: Health, metrics, downloads, the web page and the manual.
+    description: Health, metrics, downloads, the web UI and the manual.
   - name: packages
-    description: For the packages and the web page of runlog. An application rarely calls these routes itself.
+    description: For the packages and the web UI of runlog. An application rarely calls these routes itself.
   - name: testing
     description: For the test kits of the packages. Only a temporary node has these routes.
 paths:
@@ -58,7 +58,7 @@ paths:
         which, not the content type. A batch has at most 1,000 events. One event can have up
         to 16 MiB, and all others together up to 1 MiB. If the run does not exist and the
         first event is RUN_STARTED, the run is created.
-        The first failed check is the answer: the body, the run exists, the epoch, a repeated Producer-Seq, the run is
+        The first failed check is the response: the body, the run exists, the epoch, a repeated Producer-Seq, the run is
         open, Expected-Offset, a skipped Producer-Seq, the grammar. An append renews the lease, but a repeated one does
         not. A run that an append creates is strict and has no lease.
       parameters:
@@ -91,14 +91,14 @@ paths:
       tags: [events]
       summary: Read or tail the run's events.
       description: >-
-        The answer is a JSON page, or a stream of NDJSON or server-sent events. A stream
+        The response is a JSON page, or a stream of NDJSON or server-sent events. A stream
         follows the run to its terminal event. If the cursor is at or after the terminal
         event, a request for server-sent events gets 204. Step records come without their content.
         A page also ends after 4 MiB. The query parameter lastEventId replaces the header for clients that cannot send
         it. In streams, a line break inside an event becomes a space.
       parameters:
         - {name: from, in: query, description: The offset of the first event., schema: {$ref: "#/components/schemas/Number"}}
-        - {name: after, in: query, description: The answer begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
+        - {name: after, in: query, description: The response begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
         - {name: Last-Event-ID, in: header, description: "Only for server-sent events: like after. It replaces after, from and join.", schema: {type: string}}
         - {name: limit, in: query, description: The highest number of events. The default for a page is 1000., schema: {type: integer, minimum: 1, maximum: 10000}}
         - {name: live, in: query, description: "With false, a stream ends at the tail.", schema: {type: boolean, default: true}}
@@ -139,7 +139,7 @@ paths:
         in: query
         description: >-
           With thread, the earlier runs of the thread come first. With branch, only the runs that lead to this one:
-          a run follows its parent, or without a parent the run before it. The answer then has runIds.
+          a run follows its parent, or without a parent the run before it. The response then has runIds.
         schema: {type: string, enum: [run, thread, branch], default: run}
       - $ref: "#/components/parameters/MinToken"
       - $ref: "#/components/parameters/MinOffset"
@@ -150,14 +150,14 @@ paths:
       tags: [projections]
       summary: "The run's transcript, as AG-UI messages."
       parameters:
-        - {name: messages, in: query, description: The number of newest messages. The answer then has messagesOmitted., schema: {type: integer, minimum: 0, maximum: 1000000}}
+        - {name: messages, in: query, description: The number of newest messages. The response then has messagesOmitted., schema: {type: integer, minimum: 0, maximum: 1000000}}
         - {name: turns, in: query, description: "With scope=branch or thread: the number of newest turns. A turn is a message of the user and all messages up to the next one.", schema: {type: integer, minimum: 1, maximum: 1000000}}
-        - {name: before, in: query, description: "With turns: the nextCursor of a page. This page ends where that one begins. The answer is 400 if an edit or a deletion has removed that place.", schema: {type: string}}
-        - {name: from, in: query, description: "With turns: the nextCursor of a page. This page begins where that one does. turns counts only if that place is gone.", schema: {type: string}}
+        - {name: before, in: query, description: "With turns: the nextCursor of a page. This page ends where that one begins. The response is 400 if an edit or a deletion has removed that position.", schema: {type: string}}
+        - {name: from, in: query, description: "With turns: the nextCursor of a page. This page begins where that one does. turns counts only if that position is gone.", schema: {type: string}}
         - $ref: "#/components/parameters/Known"
         - $ref: "#/components/parameters/AttachmentMark"
         - $ref: "#/components/parameters/Summarized"
-        - {name: aboveChars, in: query, description: "With summarized: if the short conversation has more characters or more than 20 MB of files, and an older turn that no open run can change, the answer has nextSummary, and messages is empty.", schema: {type: integer, format: int64, minimum: 1}}
+        - {name: aboveChars, in: query, description: "With summarized: if the short conversation has more characters or more than 20 MB of files, and an older turn that no open run can change, the response has nextSummary, and messages is empty.", schema: {type: integer, format: int64, minimum: 1}}
         - {name: keepChars, in: query, description: "The room for the newest turns, which nextSummary does not cover. It must be below aboveChars. The default is a quarter of that.", schema: {type: integer, format: int64, minimum: 0}}
         - {name: atSummary, in: query, description: "With summarized, in place of at: the messageId of a summary of this run. The transcript ends directly after that event.", schema: {type: string}}
       responses:
@@ -176,7 +176,7 @@ paths:
                   offset: {$ref: "#/components/schemas/Number"}
                   messages: {$ref: "#/components/schemas/Messages"}
                   messagesOmitted: {$ref: "#/components/schemas/Number"}
-                  messagesKept: {type: integer, format: int64, description: With known. So many messages of the earlier answer come before these.}
+                  messagesKept: {type: integer, format: int64, description: With known. So many messages of the earlier response come before these.}
                   known: {type: string, description: With known. The value for the next request.}
                   nextCursor: {type: string, description: "With turns, if there are older ones."}
                   nextSummary:
@@ -288,7 +288,7 @@ paths:
                     properties: {name: {type: string}, message: {type: string}, stack: {type: string}}
                   told:
                     type: object
-                    description: What the models were told, by the member told of a step. Beyond 4 MiB, old entries are left out.
+                    description: What the models were told, by the field told of a step. Beyond 4 MiB, old entries are left out.
                     additionalProperties:
                       type: object
                       required: [instructions, tools]
@@ -401,7 +401,7 @@ paths:
       summary: The run, now or as it was at an offset.
       parameters:
         - $ref: "#/components/parameters/At"
-        - {name: waitMs, in: query, description: "How long the answer waits for the end of the run. It comes earlier if the node stops. Not together with at.", schema: {type: integer, minimum: 0, maximum: 60000, default: 0}}
+        - {name: waitMs, in: query, description: "How long the response waits for the end of the run. It comes earlier if the node stops. Not together with at.", schema: {type: integer, minimum: 0, maximum: 60000, default: 0}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/MinOffset"
         - $ref: "#/components/parameters/Consistency"
@@ -457,7 +457,7 @@ paths:
         Ask for the end of the run. If the holder does not end the run in time, or if there
         is no live lease, the cluster ends it. A run that waits ends at once.
       description: >-
-        withinMs is 0 to 600000, default 10000. The holder finds cancelRequested in the answers to appends, renewals and
+        withinMs is 0 to 600000, default 10000. The holder finds cancelRequested in the responses to appends, renewals and
         replays. A second cancel changes nothing.
       requestBody:
         content:
@@ -470,8 +470,8 @@ paths:
                 questions:
                   type: boolean
                   description: >-
-                    If the run has ended with questions, cancel those that are pending. If it is open, the questions that it has
-                    answered do not open again. Needs level 12.
+                    If the run has ended with interrupts, cancel those that are pending. If it is open, the interrupts that it has
+                    resumed do not open again. Needs level 12.
       responses:
         "202":
           description: The request is recorded.
@@ -490,11 +490,11 @@ paths:
       summary: Create the run that continues a failed or lost one. Needs create on the thread.
       description: >-
         The new run waits for a claim. It has the agent, the limit, the priority, keepWaiting, the caller, the retention and the metadata of the failed run,
-        and repeats its answers to questions. If that retry is the newest run of the thread already, the answer is 200 with it.
+        and repeats its decisions on interrupts. If that retry is the newest run of the thread already, the response is 200 with it.
         Queued messages that no host has seen wait for the retry.
         409 not_retryable has the reason status (the run has not failed), thread_moved_on, no_steps (it has called tools without
         steps), incomplete (a run that it continues is deleted), or too_large (its step records exceed 64 MiB). With force, three
-        further reasons do not count: later_step (the agent began the step in the member step after the failure that has ended
+        further reasons do not count: later_step (the agent began the step in the field step after the failure that has ended
         it), cleaned_up (a deferred child has started), and child (a call would fail again, because its child is cancelled,
         deleted or cannot be retried). childRunId says that the reason is in that child. Only writers get step and childRunId.
         With from, there are also no_such_step and cannot_undo. A refusal that force would pass then has again.names: up to 100
@@ -518,16 +518,16 @@ paths:
       summary: Read the changes of runs. They are also the stream _runs.
       description: >-
         There is one change each time a run is created, ready, acquired or released, its lease
-        lapses, somebody asks to cancel it, it ends with a question (waiting), or it ends
+        lapses, somebody asks to cancel it, it ends with an interrupt (waiting), or it ends
         otherwise. From level 12 on, there is also one when it is deleted or purged, when its metadata or retainMs gets another
-        value (updated), and when the metadata of its thread does (threadUpdated). These four have no status. Changes are kept for 24 hours. The answer is a JSON page with long
+        value (updated), and when the metadata of its thread does (threadUpdated). These four have no status. Changes are kept for 24 hours. The response is a JSON page with long
         polling, NDJSON, or server-sent events.
         A renewal is no change. ready comes only for runs with agent, startAt, limit, keepWaiting, priority, enqueue or interrupt, at the end of a pause for the 100 oldest runs, and for only
-        one run for each free place of a limit. It does not come for a free place in the concurrency of an agent. If such a run has waited and has no agent name, released follows, for
+        one run for each free slot of a limit. It does not come for a free slot in the concurrency of an agent. If such a run has waited and has no agent name, released follows, for
         hosts that do not claim. The 24 hours follow the leader's clock. Older offsets get 410 changes_gone, and so do those from before a restore.
       parameters:
         - {name: from, in: query, description: "The offset of the first change, or tail. Default: the oldest change that is kept.", schema: {type: string}}
-        - {name: after, in: query, description: The answer begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
+        - {name: after, in: query, description: The response begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
         - {name: Last-Event-ID, in: header, description: "Only for server-sent events: like after. It replaces after.", schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000}}
         - {name: live, in: query, description: "With false, a stream ends at the tail.", schema: {type: boolean, default: true}}
@@ -616,10 +616,10 @@ paths:
     get:
       operationId: getThread
       tags: [threads]
-      summary: "The thread's messages, runs and open questions, and the cursor for following it."
+      summary: "The thread's messages, runs and open interrupts, and the cursor for following it."
       description: >-
-        Everything in the answer is from the same moment. A stream of the thread's events
-        after the cursor has exactly the events that the answer does not include. An unknown
+        Everything in the response is from the same moment. A stream of the thread's events
+        after the cursor has exactly the events that the response does not include. An unknown
         thread is the same as an empty one.
         queued has the runs that wait for the thread, with the messages of their input. These messages are in no history
         yet. A run that was cancelled or taken before its turn shows skipped, and stays out of all histories and of the
@@ -646,7 +646,7 @@ paths:
                   cursor: {$ref: "#/components/schemas/ThreadCursor"}
                   messages: {$ref: "#/components/schemas/Messages"}
                   messagesOmitted: {type: integer, format: int64, description: How many older messages were left out.}
-                  messagesKept: {type: integer, format: int64, description: With known. So many messages of the earlier answer come before these.}
+                  messagesKept: {type: integer, format: int64, description: With known. So many messages of the earlier response come before these.}
                   known: {type: string, description: With known. The value for the next request.}
                   missingRunId: {$ref: "#/components/schemas/MissingRunId"}
                   activeRun:
@@ -669,7 +669,7 @@ paths:
       operationId: patchThread
       tags: [threads]
       summary: Merge a JSON merge patch (RFC 7396) into the thread's metadata. Needs create.
-      description: The metadata can have 64 KiB, and ends with the thread's last run. A thread without runs answers 404 thread_not_found.
+      description: The metadata can have 64 KiB, and ends with the thread's last run. A thread without runs returns 404 thread_not_found.
       requestBody:
         required: true
         content:
@@ -745,7 +745,7 @@ paths:
         - {name: maxChars, in: query, schema: {type: integer, minimum: 1000, maximum: 10000000, default: 100000}}
         - {name: format, in: query, schema: {type: string, enum: [agui, text, openai, responses, anthropic, gemini], default: agui}}
         - $ref: "#/components/parameters/Head"
-        - {name: at, in: query, description: "The branch of head, with only its events before this offset. With 1, it ends with the question.", schema: {$ref: "#/components/schemas/Number"}}
+        - {name: at, in: query, description: "The branch of head, with only its events before this offset. With 1, it ends with the user message.", schema: {$ref: "#/components/schemas/Number"}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
       responses:
@@ -826,7 +826,7 @@ paths:
       tags: [threads]
       summary: Join a thread as an AG-UI client.
       description: >-
-        If a run is open, the answer is the same as that run's events with join=snapshot. If
+        If a run is open, the response is the same as that run's events with join=snapshot. If
         no run is open, it has the snapshot and the end of the last run. runlog reads only
         the ids in the RunAgentInput. The body can have at most 32 MiB.
       parameters:
@@ -855,19 +855,19 @@ paths:
     get:
       operationId: listInterrupts
       tags: [threads]
-      summary: List questions, newest first. Needs read on a prefix, or on the thread in threadId.
+      summary: List interrupts, newest first. Needs read on a prefix, or on the thread in threadId.
       parameters:
         - {name: status, in: query, schema: {type: string, enum: [pending, resolved, cancelled, expired], default: pending}}
         - {name: prefix, in: query, description: The beginning of the thread id., schema: {type: string}}
-        - {name: threadId, in: query, description: Only the questions of this thread., schema: {$ref: "#/components/schemas/Id"}}
-        - {name: agent, in: query, description: Only the questions that runs of this agent have asked., schema: {$ref: "#/components/schemas/Id"}}
+        - {name: threadId, in: query, description: Only the interrupts of this thread., schema: {$ref: "#/components/schemas/Id"}}
+        - {name: agent, in: query, description: Only the interrupts that runs of this agent have asked., schema: {$ref: "#/components/schemas/Id"}}
         - {name: limit, in: query, description: A page also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: cursor, in: query, description: The nextCursor of the previous page., schema: {type: string}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
       responses:
         "200":
-          description: A page of questions.
+          description: A page of interrupts.
           content:
             application/json:
               schema:
@@ -894,10 +894,10 @@ paths:
       tags: [search]
       summary: Find the messages that contain words, in the newest runs first.
       description: >-
-        A request ends after about one second. The answer has a cursor if runs remain, even if
-        it has no hits. The answer depends only on runs that the caller may read.
+        A request ends after about one second. The response has a cursor if runs remain, even if
+        it has no hits. The response depends only on runs that the caller may read.
         A hit is only in the first run of its thread that has the message, although later inputs and snapshots repeat
-        it. A question that a user asks twice is found twice. If the run of a cursor is deleted, the search loses no
+        it. A message that a user sends twice is found twice. If the run of a cursor is deleted, the search loses no
         hit, but can repeat some.
       parameters:
         - {name: q, in: query, required: true, description: "Words that must all be in one message. Words in double quotes must stand together.", schema: {type: string, maxLength: 1024}}
@@ -997,7 +997,7 @@ paths:
                         outputTokens: {$ref: "#/components/schemas/Number"}
                         cachedInputTokens: {type: integer, format: int64, description: A part of inputTokens. Absent if 0.}
                   archivedRuns: {type: integer, format: int64, description: "The runs that were skipped, because the archive does not give them. Usually 0."}
-                  since: {type: integer, format: int64, description: The answer includes the runs that started at this time or later.}
+                  since: {type: integer, format: int64, description: The response includes the runs that started at this time or later.}
                   complete: {type: boolean, description: "False if one second was not enough. Then since is later than requested."}
         default: {$ref: "#/components/responses/Problem"}
   /v1/schedules:
@@ -1036,7 +1036,7 @@ paths:
         of the last run has an open run. After an outage of the cluster, a pause of the schedule or the pause of all agents,
         the missed times create one run, for the latest of them.
         Needs level 11, and a key with write on a prefix of the id. Revoking the key of the last PUT removes the schedule.
-        The schedules of one tenant can have 128 MiB. Each counts 1 KiB, plus its input and its metadata. Unknown members get 400.
+        The schedules of one tenant can have 128 MiB. Each counts 1 KiB, plus its input and its metadata. Unknown fields get 400.
       parameters:
         - $ref: "#/components/parameters/IfAbsent"
       requestBody:
@@ -1157,13 +1157,13 @@ paths:
       tags: [streams]
       summary: "Read a stream once, or follow it live."
       parameters:
-        - {name: offset, in: query, description: "-1 (the beginning), now (the tail), or an offset from an earlier answer. Required for live reads.", schema: {type: string}}
+        - {name: offset, in: query, description: "-1 (the beginning), now (the tail), or an offset from an earlier response. Required for live reads.", schema: {type: string}}
         - {name: live, in: query, schema: {type: string, enum: [long-poll, sse]}}
-        - {name: cursor, in: query, description: The cursor from the last answer., schema: {type: string}}
+        - {name: cursor, in: query, description: The cursor from the last response., schema: {type: string}}
         - $ref: "#/components/parameters/IfNoneMatch"
       responses:
         "200":
-          description: "The messages from the offset, as many as fit into one answer."
+          description: "The messages from the offset, as many as fit into one response."
           headers:
             <<: *stands
             Stream-Up-To-Date: {schema: {type: string, enum: ["true"]}}
@@ -1341,7 +1341,7 @@ paths:
         Within a tenant, the priority decides, and then the age.
         A repetition with the same Idempotency-Key gets the same runs. While a claim waits, and
         for leaseMs after it, the takeover windows of the runs that match it do not count.
-        The answer comes as soon as one run is ready, and can be empty before waitMs is over. A claim sees every run
+        The response comes as soon as one run is ready, and can be empty before waitMs is over. A claim sees every run
         that was acknowledged before it. It gets only runs whose RUN_STARTED was written without a lease, and not one
         that continues without lease and window. A repetition ends a first attempt that still waits. So a host that
         stops can repeat its last claim with max 0, and release what it gets.
@@ -1381,10 +1381,10 @@ paths:
                 required: [runs]
                 properties:
                   now: {type: integer, format: int64, description: "The time of the log, if the claim has got a run."}
-                  clock: {type: integer, format: int64, description: "With now: the time of day, by which questions expire. The log's time can be ahead of it."}
+                  clock: {type: integer, format: int64, description: "With now: the time of day, by which interrupts expire. The log's time can be ahead of it."}
                   leaps: {type: integer, format: int64, description: "With now: by how many ms the log's time has moved between the terms of leaders. If this has grown since an earlier claim, up to that much less time may have passed than now says."}
                   skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}
-                  stayMs: {type: integer, format: int64, description: "How long a host may keep one of these runs while it only waits for children, if a replay would be expensive. It is absent if the agent has a concurrency, because the run would use one of those places."}
+                  stayMs: {type: integer, format: int64, description: "How long a host may keep one of these runs while it only waits for children, if a replay would be expensive. It is absent if the agent has a concurrency, because the run would use one of those slots."}
                   waitedMs: {type: integer, format: int64, description: The leases began at least this long after the request was sent.}
                   expired:
                     type: array
@@ -1419,7 +1419,7 @@ paths:
                         retryOf: {type: string, description: "The failed run that this one continues. Then input, messages and createdBy are those of firstRunId."}
                         firstRunId: {type: string}
                         createdBy: {$ref: "#/components/schemas/Creator"}
-                        input: {type: object, additionalProperties: true, description: "The input of RUN_STARTED. It is absent, like messages, if the answer would be too large or too late."}
+                        input: {type: object, additionalProperties: true, description: "The input of RUN_STARTED. It is absent, like messages, if the response would be too large or too late."}
                         messages: {$ref: "#/components/schemas/Messages"}
                         metadata: {type: object, additionalProperties: true, description: "The metadata of the run, or an empty object. If it is absent, read the run."}
                         records: {type: array, maxItems: 0, items: {type: object, additionalProperties: true}, description: "Present, like earlier, only if the host need not read the step records, because there are none."}
@@ -1433,9 +1433,9 @@ paths:
       tags: [takeover]
       summary: Acquire the run's lease. The run's epoch goes up by one.
       description: >-
-        leaseMs is 1000 to 600000, default 15000. If another host has a live lease, the answer is 409 lease_held, and
+        leaseMs is 1000 to 600000, default 15000. If another host has a live lease, the response is 409 lease_held, and
         waitMs waits for its end. steal takes it at once, and needs ifEpoch: if the run has another epoch by then, the
-        answer is 409 fenced. A run that is not ready, or has another agent, gives 409 not_ready.
+        response is 409 fenced. A run that is not ready, or has another agent, gives 409 not_ready.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
@@ -1451,7 +1451,7 @@ paths:
                 waitMs: {type: integer, minimum: 0, maximum: 60000}
                 ifEpoch: {$ref: "#/components/schemas/Number"}
                 steal: {type: boolean}
-                retries: {type: boolean, description: "The host can continue a failed run. Without this, a run with retryOf answers 409 not_ready."}
+                retries: {type: boolean, description: "The host can continue a failed run. Without this, a run with retryOf returns 409 not_ready."}
                 agent: {allOf: [{$ref: "#/components/schemas/Id"}], description: "The name of the run's agent, if it has one."}
       responses:
         "200":
@@ -1535,7 +1535,7 @@ paths:
       tags: [takeover]
       summary: "Release all runs of a holder, for a host that is about to stop."
       description: >-
-        This includes runs whose lease has expired. The answer leaves out a run that another host acquires at the same
+        This includes runs whose lease has expired. The response leaves out a run that another host acquires at the same
         time.
       requestBody:
         required: true
@@ -1563,7 +1563,7 @@ paths:
       summary: Send a run's whole event stream again. Events that the log does not have are appended.
       description: >-
         The body can stay open while the agent continues, and you can send it again at any
-        time. With Accept: application/x-ndjson, the answer has a line of progress whenever
+        time. With Accept: application/x-ndjson, the response has a line of progress whenever
         more events are durable, and empty lines meanwhile. The last line is the result or
         {"problem":{…}}.
         matched counts the stored events that are in the replay, and skipped the stored CUSTOM and RAW events that are
@@ -1803,7 +1803,7 @@ paths:
       tags: [cluster]
       summary: Change how long ended runs are kept.
       description: >-
-        Both members are required. Runs that the new setting does not keep are soon purged,
+        Both fields are required. Runs that the new setting does not keep are soon purged,
         and cannot be restored.
       requestBody:
         required: true
@@ -1839,9 +1839,9 @@ paths:
       tags: [cluster]
       summary: Switch the archive on or off, or change how long nodes keep their copies.
       description: >-
-        A member that is absent keeps its value, but enabled or keepLocalMs must be present. If
+        A field that is absent keeps its value, but enabled or keepLocalMs must be present. If
         the archive is on afterwards, all ended runs begin to move at once. If a node does not
-        see the leader's archive, the answer is 409 archive_mismatch.
+        see the leader's archive, the response is 409 archive_mismatch.
       requestBody:
         required: true
         content:
@@ -1882,7 +1882,7 @@ paths:
       tags: [cluster]
       summary: Make the nodes and the archive erase deleted content now.
       description: >-
-        The request does not wait for the work. Repeat it with the index of the first answer,
+        The request does not wait for the work. Repeat it with the index of the first response,
         until each state is done. The archive loses the backup of all earlier states.
       parameters:
         - name: index
@@ -1902,7 +1902,7 @@ paths:
       tags: [cluster]
       summary: A consistent copy of this node's state.
       description: >-
-        If the answer ends without its trailer, the backup is not complete. `runlog verify`
+        If the response ends without its trailer, the backup is not complete. `runlog verify`
         checks a backup.
       parameters:
         - name: consistency
@@ -2004,7 +2004,7 @@ paths:
     get:
       operationId: getPage
       tags: [service]
-      summary: The web page that shows runs.
+      summary: The web UI that shows runs.
       responses:
         "200":
           description: The same HTML for every address of the page.
@@ -2018,7 +2018,7 @@ paths:
     get:
       operationId: getPageFile
       tags: [service]
-      summary: "An address of the web page, or one of its files."
+      summary: "An address of the web UI, or one of its files."
       responses:
         "200":
           description: HTML, or a file.
@@ -2092,21 +2092,21 @@ paths:
       tags: [packages]
       summary: Append to many runs in one long request.
       description: >-
-        Each line of the body is an AppendLine. Each line of the answer is an AppendAnswer. Answers
+        Each line of the body is an AppendLine. Each line of the response is an AppendAnswer. Responses
         come while the body is being sent, and can have another order than the lines of different
-        runs. An empty line is answered with an empty line at once.
+        runs. An empty line is acknowledged with an empty line at once.
         After a problem, later lines of the run are still tried: producerSeq or expectedOffset prevents that. If the
-        connection breaks, send the lines without an answer again. A node stops reading while 1,000 lines or 256 KiB
-        wait for their answers, so a client that cannot read while it sends must send at most 500 lines. A request with
+        connection breaks, send the lines without a response again. A node stops reading while 1,000 lines or 256 KiB
+        wait for their responses, so a client that cannot read while it sends must send at most 500 lines. A request with
         a Content-Length of at most 256 KiB is read completely first, and also works through proxies that buffer. If the
-        answer to an empty line does not come, a proxy buffers. An idle stream gets an empty line every 15 s.
+        response to an empty line does not come, a proxy buffers. An idle stream gets an empty line every 15 s.
       requestBody:
         required: true
         content:
           application/x-ndjson: {schema: {type: string, description: Lines of AppendLine.}}
       responses:
         "200":
-          description: The answers to the lines.
+          description: The responses to the lines.
           content:
             application/x-ndjson: {schema: {type: string, description: Lines of AppendAnswer.}}
         default: {$ref: "#/components/responses/Problem"}
@@ -2119,8 +2119,8 @@ paths:
       summary: "The run's step records, with their content. Needs write."
       description: >-
         More pages follow from next while next is below tail. A page can be empty. Until all members of the cluster
-        support step records, the answer is 503 upgrade_pending.
-        Older nodes answer 404, but would accept a step record and show it to every reader. So a host asks this route
+        support step records, the response is 503 upgrade_pending.
+        Older nodes return 404, but would accept a step record and show it to every reader. So a host asks this route
         before it writes its first record. A new host reads with minToken or consistency=linearizable. A page also ends
         after 4 MiB of records or 64 MiB of searched events. More than 64 MiB of earlier steps give 413.
       parameters:
@@ -2133,9 +2133,9 @@ paths:
             The page that begins at offset 0 also has the steps that the run continues from earlier runs. Needs write for
             those runs, too.
           schema: {type: boolean, default: false}
-        - {name: rows, in: query, description: "Each record is the array [offset, epoch, time, content], where content is the member event of the RAW event. Older nodes ignore this.", schema: {type: boolean, default: false}}
+        - {name: rows, in: query, description: "Each record is the array [offset, epoch, time, content], where content is the field event of the RAW event. Older nodes ignore this.", schema: {type: boolean, default: false}}
         - {name: joined, in: query, description: "With rows: a begin that has at most until and clock is left out if its outcome is the next record of the page and of the epoch. That row gets a fifth element, the ms since the begin. Older nodes ignore this.", schema: {type: boolean, default: false}}
-        - {name: retried, in: query, description: "The host can continue a failed run. Without this, earlier=true answers 409 not_retryable for a retry.", schema: {type: boolean, default: false}}
+        - {name: retried, in: query, description: "The host can continue a failed run. Without this, earlier=true returns 409 not_retryable for a retry.", schema: {type: boolean, default: false}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/MinOffset"
         - $ref: "#/components/parameters/Consistency"
@@ -2174,7 +2174,7 @@ paths:
       summary: "The step records of all runs, in the order in which the runs were created. Needs write."
       description: >-
         The last page has no cursor. A page can be empty. Until all members of the cluster support step records, the
-        answer is 503 upgrade_pending.
+        response is 503 upgrade_pending.
       parameters:
         - {name: cursor, in: query, description: The cursor of the previous page., schema: {type: string}}
         - {name: limit, in: query, description: The highest number of step records., schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
@@ -2203,8 +2203,8 @@ paths:
     get:
       operationId: getFirstInput
       tags: [packages]
-      summary: The input of the run with which this run's chain of answers and retries began.
-      description: The caller needs read on both runs. The answer sees all acknowledged writes.
+      summary: The input of the run with which this run's chain of resumes and retries began.
+      description: The caller needs read on both runs. The response sees all acknowledged writes.
       parameters:
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
@@ -2301,7 +2301,7 @@ paths:
         The run and the thread of a child have the same id: that of the caller's thread, a slash, and 16 characters. The
         child inherits takeoverMs and retainMs. Its value is that of the step record returned directly before its
         terminal event, or else the result of RUN_FINISHED, or null. After 4 MiB of results, further calls show as not
-        ended. If the child asks a question, the call goes on in the run that answers or dismisses it. Only a cancel or a
+        ended. If the child raises an interrupt, the call goes on in the run that resumes or dismisses it. Only a cancel or a
         timeout of the caller stops its children. The host needs write on the caller's thread.
       requestBody:
         required: true
@@ -2324,12 +2324,12 @@ paths:
                       input: {type: object, additionalProperties: true, nullable: true}
                       agent: {$ref: "#/components/schemas/Id"}
                       limit: {$ref: "#/components/schemas/Limit"}
-                      timeoutMs: {type: integer, format: int64, minimum: 1, maximum: 34560000000, description: "Counts from the call, or for a deferred child from its caller's end. It includes the runs that answer the child. Needs level 10."}
+                      timeoutMs: {type: integer, format: int64, minimum: 1, maximum: 34560000000, description: "Counts from the call, or for a deferred child from its caller's end. It includes the runs that resume the child. Needs level 10."}
                       metadata: {type: object, additionalProperties: true, description: "The metadata of the child. It cannot be used with defer. Needs level 11."}
                       defer:
                         type: object
                         description: >-
-                          The child waits until the caller has ended, and has no takeover window. The answer has an error only if
+                          The child waits until the caller has ended, and has no takeover window. The response has an error only if
                           the child was not created. A retry of the caller gets a copy of it. Needs level 10.
                         additionalProperties: false
                         properties:
@@ -2348,7 +2348,7 @@ paths:
     delete:
       operationId: yieldPlace
       tags: [packages]
-      summary: Give up the run's place in its limit, and keep the lease.
+      summary: Give up the run's slot in its limit, and keep the lease.
       responses:
         "204":
           description: The run does not count in its limit.
@@ -2358,12 +2358,12 @@ paths:
     post:
       operationId: takePlace
       tags: [packages]
-      summary: Take the place back. After not_ready, the next free place is kept for this run.
+      summary: Take the slot back. After not_ready, the next free slot is kept for this run.
       description: >-
-        After not_ready, the next free place is kept for this run, and the host tries again.
+        After not_ready, the next free slot is kept for this run, and the host tries again.
       responses:
         "204":
-          description: The run has its place.
+          description: The run has its slot.
           headers:
             Runlog-Token: {$ref: "#/components/headers/Token"}
         default: {$ref: "#/components/responses/Problem"}
@@ -2431,13 +2431,13 @@ paths:
     get:
       operationId: getPrompt
       tags: [packages]
-      summary: "The conversation up to the question of a run, for the API of a provider."
+      summary: "The conversation up to the user message of a run, for the API of a provider."
       description: >-
-        It is the envelope of the run's branch, with the pictures that models have made. The answer does not change while the run works.
+        It is the envelope of the run's branch, with the pictures that models have made. The response does not change while the run works.
       parameters:
         - {name: head, in: query, required: true, description: "The run. For a retry, give its firstRunId.", schema: {$ref: "#/components/schemas/Id"}}
         - {name: format, in: query, schema: {type: string, enum: [openai, responses, anthropic, gemini], default: openai}}
-        - {name: model, in: query, description: "This model gets its own answers from the step records. It needs write on the thread, or on head and the runs that have answered.", schema: {type: string}}
+        - {name: model, in: query, description: "This model gets its own replies from the step records. It needs write on the thread, or on head and the runs that have replied.", schema: {type: string}}
         - {name: maxChars, in: query, description: "A binary file counts as an estimate. The files of the newest user message are sent even above it. Of what model and resultsAt add, it counts only the reasoning that the transcript shows.", schema: {type: integer, minimum: 1000, maximum: 10000000, default: 10000000}}
         - $ref: "#/components/parameters/Summarized"
         - {name: at, in: query, description: "The number of events of head that the prompt includes. After a summary in that run, give the offset of its transcript.", schema: {type: integer, format: int64, minimum: 1, default: 1}}
@@ -2445,7 +2445,7 @@ paths:
         - {name: resultsHead, in: query, description: "The default is head.", schema: {$ref: "#/components/schemas/Id"}}
         - {name: leftOut, in: query, description: "The attachments that a note replaces, separated by commas. Each is the first 8 hex digits of the SHA-256 of a message's id, a dot, and the index of the part. That is 0 for a picture.", schema: {type: string}}
         - {name: allFiles, in: query, description: "With false, `responses` and `gemini` have only the files that `openai` has. The default is true. If you send both `known` and `attachmentMark`, also send `allFiles=true`: otherwise `responses` treats you as an older JavaScript host, which needs false.", schema: {type: boolean}}
-        - {name: known, in: query, description: "The member known of an earlier prompt. The answer leaves out the messages with which both begin.", schema: {type: string}}
+        - {name: known, in: query, description: "The field known of an earlier prompt. The response leaves out the messages with which both begin.", schema: {type: string}}
         - $ref: "#/components/parameters/AttachmentMark"
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
@@ -2474,9 +2474,9 @@ paths:
     get:
       operationId: getThreadAttachments
       tags: [packages]
-      summary: The attachments that an answer has left out because of attachmentMark.
+      summary: The attachments that a response has left out because of attachmentMark.
       description: >-
-        The answer lacks digests that no event of the thread has. It also ends after 32 MiB, so ask again for the rest.
+        The response lacks digests that no event of the thread has. It also ends after 32 MiB, so ask again for the rest.
       parameters:
         - {name: digests, in: query, required: true, description: "1 to 100 digests, separated by commas.", schema: {type: string}}
         - $ref: "#/components/parameters/MinToken"
@@ -2562,7 +2562,7 @@ paths:
       tags: [testing]
       summary: Move the time of a node of runlog dev --temporary. Other nodes do not have this route.
       description: >-
-        The node first waits until all runs only wait, and at most 10 s for running steps. Then its time jumps once, and it answers when
+        The node first waits until all runs only wait, and at most 10 s for running steps. Then its time jumps once, and it responds when
         the waits, timeouts and schedules that became due are handled. Leases and takeover windows do not move. A repetition skips again.
       requestBody:
         required: true
@@ -2581,7 +2581,7 @@ paths:
       operationId: awaitSkip
       tags: [testing]
       summary: A host tells a temporary node which of its runs only wait, and learns of skips.
-      description: The answer comes at once if round is not that of the node. Otherwise it comes with the next round, or after waitMs.
+      description: The response comes at once if round is not that of the node. Otherwise it comes with the next round, or after waitMs.
       requestBody:
         required: true
         content:
@@ -2590,7 +2590,7 @@ paths:
               type: object
               additionalProperties: false
               properties:
-                round: {type: integer, format: int64, description: "That of the last answer, or 0."}
+                round: {type: integer, format: int64, description: "That of the last response, or 0."}
                 waiting: {type: array, items: {type: object, required: [runId, epoch], properties: {runId: {type: string}, epoch: {type: integer, format: int64}}}}
                 waitMs: {type: integer, minimum: 0, maximum: 60000}
       responses:
@@ -2612,23 +2612,23 @@ components:
       description: >-
         Returns the short conversation, in which the newest summary of the branch replaces the messages that it covers. A summary is an
         ACTIVITY_SNAPSHOT with the activityType runlog.summary, whose content has the texts "text" and "before". "before" is the id of
-        the first message that stays. A transcript needs scope=branch. Below level 13, the answer is upgrade_pending.
+        the first message that stays. A transcript needs scope=branch. Below level 13, the response is upgrade_pending.
       schema: {type: boolean, default: false}
     Known:
       name: known
       in: query
       allowEmptyValue: true
       description: >-
-        The member known of an earlier answer, or empty. The answer then leaves out the first messages if they have not changed,
+        The field known of an earlier response, or empty. The response then leaves out the first messages if they have not changed,
         and messagesKept says how many. It cannot be used with messages. For a run it needs scope=branch or scope=thread.
-        Older nodes ignore it, and their answer has no member known.
+        Older nodes ignore it, and their response has no field known.
       schema: {type: string}
     AttachmentMark:
       name: attachmentMark
       in: query
       description: >-
         A random text. Inside JSON strings, this text and a digest of 32 characters then stand for each attachment. An attachment is
-        4,096 or more characters of base64 in a member value, data or url, or in the result of a tool. Get it from the thread's
+        4,096 or more characters of base64 in a field value, data or url, or in the result of a tool. Get it from the thread's
         attachments. They stay in their place until all members of the cluster support this, and for a caller that may not read the
         thread. For a run it needs server-sent events, or a transcript with scope=branch or scope=thread.
       schema: {type: string, pattern: "^[A-Za-z0-9_-]{16,64}$"}
@@ -2638,15 +2638,15 @@ components:
       name: metadata.NAME
       in: query
       description: >-
-        Only runs whose metadata has the member NAME with this value. In the list of threads, the thread's own metadata counts. Numbers and
+        Only runs whose metadata has the field NAME with this value. In the list of threads, the thread's own metadata counts. Numbers and
         booleans match by their JSON text. Up to 16 such parameters must all match. A name has at most 128 bytes, and a value 256.
       schema: {type: string}
-    MinToken: {name: minToken, in: query, description: The answer includes at least the write that returned this Runlog-Token., schema: {type: string}}
-    MinOffset: {name: minOffset, in: query, description: The answer includes at least this many of the run's events., schema: {$ref: "#/components/schemas/Number"}}
+    MinToken: {name: minToken, in: query, description: The response includes at least the write that returned this Runlog-Token., schema: {type: string}}
+    MinOffset: {name: minOffset, in: query, description: The response includes at least this many of the run's events., schema: {$ref: "#/components/schemas/Number"}}
     Consistency: {name: consistency, in: query, schema: {type: string, enum: [local, linearizable], default: local}}
     ThreadPrefix: {name: threadPrefix, in: query, description: "The beginning of the id of the run's thread. Needs level 12: older nodes ignore it.", schema: {type: string, maxLength: 256}}
     IfNoneMatch: {name: If-None-Match, in: header, schema: {type: string}}
-    IfAbsent: {name: If-None-Match, in: header, description: "With *, the answer is 412 if the run, stream or schedule exists. It is ignored below level 13.", schema: {type: string}}
+    IfAbsent: {name: If-None-Match, in: header, description: "With *, the response is 412 if the run, stream or schedule exists. It is ignored below level 13.", schema: {type: string}}
     IfMatch: {name: If-Match, in: header, description: "The ETag of a read that has reached the tail. If the stream has changed since, nothing is written.", schema: {type: string}}
     ExpectedOffset: {name: Expected-Offset, in: header, description: "The tail that the writer expects. With another tail, nothing is written.", schema: {$ref: "#/components/schemas/Number"}}
     RunEpoch: {name: Run-Epoch, in: header, description: The epoch of the writer's lease. Required once the run has been leased., schema: {$ref: "#/components/schemas/Number"}}
@@ -2717,14 +2717,14 @@ components:
           type: object
           description: >-
             The values of each run that the credential creates. Needs create on a prefix or a thread. A request with another
-            value, or with startAt, gets 403. Answers and retries keep the values of the run that they continue.
+            value, or with startAt, gets 403. Resumed runs and retries keep the values of the run that they continue.
           additionalProperties: false
           properties:
             agent: {type: string, description: An empty name stands for the hosts without one.}
             onBusy: {type: string, enum: [allow, reject, enqueue, interrupt], description: A request can always choose reject.}
             limit: {type: object, required: [key, max], properties: {key: {$ref: "#/components/schemas/Id"}, max: {type: integer, minimum: 1, maximum: 1000000}}}
             priority: {$ref: "#/components/schemas/Priority"}
-            metadata: {type: object, additionalProperties: true, description: At most 4 KiB. A request can add other members.}
+            metadata: {type: object, additionalProperties: true, description: At most 4 KiB. A request can add other fields.}
     NewKey:
       type: object
       required: [id, key]
@@ -2746,9 +2746,9 @@ components:
       type: object
       required: [runId, events]
       additionalProperties: false
-      description: One append in the body of POST /v1/append. The members have the meaning of the parameters of a single append.
+      description: One append in the body of POST /v1/append. The fields have the meaning of the parameters of a single append.
       properties:
-        id: {description: A string or a number that names the line in its answer.}
+        id: {description: A string or a number that names the line in its response.}
         runId: {$ref: "#/components/schemas/Id"}
         events: {$ref: "#/components/schemas/Events"}
         runEpoch: {$ref: "#/components/schemas/Number"}
@@ -2758,8 +2758,8 @@ components:
         producerSeq: {$ref: "#/components/schemas/Number"}
     AppendAnswer:
       description: >-
-        The answer to an AppendLine: the members of Appended and token, or problem. A problem without
-        id and line ends the stream, and the lines without an answer were not carried out.
+        The response to an AppendLine: the fields of Appended and token, or problem. A problem without
+        id and line ends the stream, and the lines without a response were not carried out.
       type: object
       properties:
         id: {description: The id of the line.}
@@ -2862,7 +2862,7 @@ components:
     Activity: {type: object, additionalProperties: true}
     Part:
       type: object
-      description: A part with the type text has the member text. One with image, audio, video or document has source. Unknown types are kept.
+      description: A part with the type text has the field text. One with image, audio, video or document has source. Unknown types are kept.
       required: [type]
       additionalProperties: true
       properties: {type: {type: string}}
@@ -2886,8 +2886,8 @@ components:
     Event:
       type: object
       description: >-
-        An AG-UI event. Its other members depend on its type: TEXT_MESSAGE_CONTENT has messageId and delta, for example.
-        /docs/reference/events.md lists them. Unknown types and members are kept.
+        An AG-UI event. Its other fields depend on its type: TEXT_MESSAGE_CONTENT has messageId and delta, for example.
+        /docs/reference/events.md lists them. Unknown types and fields are kept.
       required: [type]
       additionalProperties: true
       properties: {type: {type: string, minLength: 1}}
@@ -2948,7 +2948,7 @@ components:
         outputTokens: {$ref: "#/components/schemas/Number"}
         cachedInputTokens: {$ref: "#/components/schemas/Number"}
     EarlierStep:
-      description: A step that an earlier run has begun for a question that is open again.
+      description: A step that an earlier run has begun for an interrupt that is open again.
       type: object
       required: [runId, name, answered, records]
       properties:
@@ -2993,8 +2993,8 @@ components:
         agent: {type: string, nullable: true, minLength: 1, maxLength: 256, description: Only claims for this name get the run.}
         startAt: {type: integer, format: int64, nullable: true, minimum: 0, description: "The run waits until this time, in ms since 1970. At most 400 days ahead. The run shows it in the log's time."}
         limit: {type: object, nullable: true, allOf: [{$ref: "#/components/schemas/Limit"}]}
-        keepWaiting: {type: boolean, nullable: true, description: "The run never ends as lost, however long no host is alive. It overrides takeoverMs. Children, answers and retries inherit it."}
-        priority: {type: string, nullable: true, enum: [high, normal, low, null], description: "The order among the ready runs of one tenant. It needs the same permission as limit. Children, answers and retries inherit it."}
+        keepWaiting: {type: boolean, nullable: true, description: "The run never ends as lost, however long no host is alive. It overrides takeoverMs. Children, resumed runs and retries inherit it."}
+        priority: {type: string, nullable: true, enum: [high, normal, low, null], description: "The order among the ready runs of one tenant. It needs the same permission as limit. Children, resumed runs and retries inherit it."}
         timeoutMs:
           type: integer
           format: int64
@@ -3003,7 +3003,7 @@ components:
           maximum: 34560000000
           description: >-
             A new run fails with run_timeout this long after its first host has got it. The host is told as of a cancel. If it
-            then appends a terminal event, the cluster writes the end instead, and answers run_ended. Needs level 10.
+            then appends a terminal event, the cluster writes the end instead, and returns run_ended. Needs level 10.
         grammar: {type: string, nullable: true, enum: [strict, lenient, null]}
     Limit:
       type: object
@@ -3018,7 +3018,7 @@ components:
       required: [key, runId, threadId, ended]
       properties:
         key: {type: string}
-        runId: {type: string, description: "The child, or the run that answers its question."}
+        runId: {type: string, description: "The child, or the run that resumes its interrupt."}
         threadId: {type: string}
         ended: {type: boolean}
         endedAt: {$ref: "#/components/schemas/Number"}
@@ -3043,7 +3043,7 @@ components:
       additionalProperties: false
       properties:
         paused: {type: boolean, nullable: true, description: "No host gets its runs, no takeover window counts, and no wake webhook is sent. Runs that have a host go on. Timeouts go on counting."}
-        concurrency: {type: integer, nullable: true, minimum: 1, maximum: 1000000, description: "The most runs on hosts, over all hosts and tenants. A child may use the place of its caller. No run is stopped to keep this number, for example if a host comes back to a lease that has lapsed."}
+        concurrency: {type: integer, nullable: true, minimum: 1, maximum: 1000000, description: "The most runs on hosts, over all hosts and tenants. A child may use the slot of its caller. No run is stopped to keep this number, for example if a host comes back to a lease that has lapsed."}
         keepWaiting: {type: boolean, nullable: true, description: "As in a new run, for all runs that claims can get."}
     Run:
       type: object
@@ -3095,7 +3095,7 @@ components:
         limit: {$ref: "#/components/schemas/Limit"}
         wait:
           type: object
-          description: What the run waits for, if it was created for a host to answer and has none.
+          description: What the run waits for, if it was created for a host to claim and has none.
           required: [for]
           properties:
             for: {$ref: "#/components/schemas/WaitReason"}
@@ -3103,7 +3103,7 @@ components:
         skipped: {type: boolean, description: "The run has ended before its turn: it was cancelled, its messages were taken, or it was deferred and not needed."}
         timeoutMs: {type: integer, format: int64, description: The timeout of the run or of its call.}
         timeoutAt: {type: integer, format: int64, description: "When it is over, in the log's time. Absent until the time has begun."}
-        stoppedBy: {type: string, enum: [timeout, caller, expiry], description: "Why the cluster has stopped the run, or has closed the questions of a child: a timeout, a cancel above it, or an expired question."}
+        stoppedBy: {type: string, enum: [timeout, caller, expiry], description: "Why the cluster has stopped the run, or has closed the interrupts of a child: a timeout, a cancel above it, or an expired interrupt."}
         forced: {type: boolean, description: The run is a retry with force.}
         deferOn: {type: array, items: {$ref: "#/components/schemas/Status"}, description: The ends of its caller after which a deferred child runs.}
         callerStatus: {$ref: "#/components/schemas/Status"}
@@ -3112,7 +3112,7 @@ components:
         retryOf: {type: string, description: The failed run that this one continues.}
         firstRunId: {type: string, description: "The run with which the chain of retries began. It gives a host the input, the history and the keys of steps."}
         createdBy: {$ref: "#/components/schemas/Creator"}
-        pendingInterrupts: {type: integer, format: int64, description: "With the status waiting: how many of the run's questions are still pending."}
+        pendingInterrupts: {type: integer, format: int64, description: "With the status waiting: how many of the run's interrupts are still pending."}
         takenBy: {$ref: "#/components/schemas/Id"}
         callerRunId: {$ref: "#/components/schemas/Id"}
         earlierHolders:
@@ -3161,7 +3161,7 @@ components:
       description: Only in lists with summary=true.
       required: [title, toolCalls, failedToolCalls, inputTokens, outputTokens]
       properties:
-        title: {type: string, description: "The first 120 characters of a run's question, or of a thread's first user message. Otherwise those of the first text."}
+        title: {type: string, description: "The first 120 characters of a run's user message, or of a thread's first user message. Otherwise those of the first text."}
         toolCalls: {$ref: "#/components/schemas/Number"}
         failedToolCalls: {$ref: "#/components/schemas/Number"}
         inputTokens: {$ref: "#/components/schemas/Number"}
@@ -3186,10 +3186,10 @@ components:
           additionalProperties: true
           description: >-
             As in RUN_FINISHED's outcome. After its expiresAt (ISO 8601, in UTC if it has no zone), it can only be cancelled. If
-            its metadata has "runlog.needs": "write", an answer needs write on the thread, except a cancel without a payload.
-            With "runlog.expects": "approval", a resolved answer gets 422 invalid_event unless payload.approved is a boolean.
+            its metadata has "runlog.needs": "write", a decision needs write on the thread, except a cancel without a payload.
+            With "runlog.expects": "approval", a resolved decision gets 422 invalid_event unless payload.approved is a boolean.
             That needs level 13.
-        response: {description: The payload of the answer.}
+        response: {description: The payload of the decision.}
         byRunId: {$ref: "#/components/schemas/Id"}
         answeredBy: {$ref: "#/components/schemas/Creator"}
     RetainMs:
@@ -3214,7 +3214,7 @@ components:
           minimum: 86400001
           maximum: 3153600000000
           description: >-
-            How long the ids of deleted and purged runs, and of empty threads, stay in use. null: for ever. An answer then
+            How long the ids of deleted and purged runs, and of empty threads, stay in use. null: for ever. A response then
             leaves it out. If a request leaves it out, it stays as it is. Once an id is forgotten, epochs begin above 1.
         suspended: {type: boolean, readOnly: true, description: The cluster was restored from a backup or recovered. No run is purged until the retention is set again.}
     ErasureState:
@@ -3225,7 +3225,7 @@ components:
       type: object
       required: [index, nodes, archive, forks]
       properties:
-        index: {type: integer, format: int64, description: The answer is about the deletions up to this log entry.}
+        index: {type: integer, format: int64, description: The response is about the deletions up to this log entry.}
         nodes:
           type: array
           items:
@@ -3260,7 +3260,7 @@ components:
       properties:
         enabled: {type: boolean}
         keepLocalMs: {type: integer, format: int64, description: "How long a node keeps its copy of an archived run. -1: for ever."}
-        url: {type: string, description: The place of the archive. Empty without --archive.}
+        url: {type: string, description: The location of the archive. Empty without --archive.}
         backedUpIndex: {type: integer, format: int64, description: The last log entry that a restore reaches.}
         backupLagMs: {type: integer, format: int64, description: The age of the oldest write that the archive does not have.}
         baseAt: {type: integer, format: int64, nullable: true, description: When the newest complete copy of the state was written.}
@@ -3299,21 +3299,21 @@ components:
       required: [type, title, status, detail, code]
       additionalProperties: true
       description: >-
-        A problem as in RFC 9457. Some codes have more members: run_deleted has purged if retention removed it.
+        A problem as in RFC 9457. Some codes have more fields: run_deleted has purged if retention removed it.
         thread_purged has after, next. epoch_required has currentEpoch. fenced has epoch, currentEpoch. run_ended has
         terminalOffset. offset_conflict has expected, tail. producer_gap has expectedSeq, receivedSeq. producer_fenced
         has producerEpoch, currentProducerEpoch. producer_conflict has seq. too_many_producers has limit. invalid_event
         has index, reason. run_exists has run. thread_busy has activeRunId. queue_full has limit. not_ready has wait,
         agent, retryOf. not_retryable has reason, step, childRunId. diverged has offset, stored, replayed, field, hint for common mistakes. lease_held has holder,
         expiresInMs if known. interrupt_not_pending has interruptId, interruptStatus, byRunId, toolCallId. Its interruptStatus is replaced
-        if a later run has used the id of the call again, or if runlog.askedBy in the metadata of the answer names another run than
+        if a later run has used the id of the call again, or if runlog.askedBy in the metadata of the decision names another run than
         the one that asked last. too_large has what,
         limit. offset_out_of_range has offset, tail; of a thread after, cursor. stream_exists has what. stream_closed
         has tail. content_type_conflict has contentType. stream_seq_conflict has lastSeq. producer_reset has
         producerEpoch. fork_source has gone. fork_offset has tail. wake_fenced has generation. wake_claimed has holder,
         generation. bad_ack has stream, reason. too_many_subscriptions has what, limit. changes_gone has from, first,
         tail. unauthenticated has reason: missing, invalid or expired. forbidden has needs: the missing grant, or key if
-        a ticket is not enough. It has member if only that member of the request is refused. origin_refused has header. bad_request has in, name. archive_mismatch has node.
+        a ticket is not enough. It has member if only that field of the request is rejected. origin_refused has header. bad_request has in, name. archive_mismatch has node.
         precondition_failed has excluded if If-None-Match is the cause.
       properties:
         type: {type: string, pattern: "^urn:runlog:problem:"}

@@ -9,7 +9,7 @@ import (
 // rare cases belong in the reference, and those that only a maintainer needs in a comment.
 func TestSize(t *testing.T) {
 	t.Parallel()
-	limits := map[string]int{"manual": 43, "internals": 5, "decisions": 23}
+	limits := map[string]int{"manual": 47, "internals": 5, "decisions": 23}
 	counts := map[string]int{}
 	for path := range pages(t) {
 		part := "manual"

@@ -24,11 +24,11 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    name("request_seconds"),
-			Help:    "Time from a request's arrival to its answer's end; a tail's is as long as it was open.",
+			Help:    "Time from a request's arrival to the end of its response. For a tail, this is how long it was open.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 17),
 		}, []string{"route", "status"}),
 		problems: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: name("problems_total"), Help: "Problems answered, by code.",
+			Name: name("problems_total"), Help: "Error responses, by code.",
 		}, []string{"code"}),
 		ignored: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: name("requests_with_ignored_names_total"),

@@ -53,7 +53,7 @@ func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
 	log, clock := replica.Log{Proposer: reviewed, State: state}, leases.Clock{Leases: cfg.Leases, Skips: cfg.Skips}
 	tails := &tail.API{Reader: cfg.Reader, State: state, Folds: folds, Live: live, Logger: cfg.Logger}
 	all := []resource{
-		web.API{Commands: cfg.Commands, Metrics: cfg.Registry},
+		web.API{},
 		&admin.API{
 			Cluster: cfg.Cluster, Archive: cfg.Archive, State: state, Log: log, Checker: cfg.Access, Keys: cfg.Keys,
 			Rules: cfg.Claims, Metrics: cfg.Registry, Drain: live.Drain, Logger: cfg.Logger,

@@ -232,7 +232,7 @@ func TestUnknownNamesAreCountedAndReported(t *testing.T) {
 func TestNotFoundSaysWhatToDo(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	h.mentions(h.problem(404, "not_found", "GET", "/v1/run", ""), "/docs/reference/api.md")
+	h.mentions(h.problem(404, "not_found", "GET", "/v1/run", ""), "/docs/reference/routes.md")
 	h.mentions(h.problem(404, "run_not_found", "POST", "/v1/runs/r/events", custom(1)), "RUN_STARTED", "POST /v1/runs")
 	h.mentions(h.problem(404, "run_not_found", "POST", "/v1/runs/r/replay", custom(1)), "RUN_STARTED")
 	h.mentions(h.must(200, "POST", "/v1/append", appendLine("1", "r", custom(1))), "run_not_found", "RUN_STARTED")

@@ -129,7 +129,7 @@ func (m *metrics) register(reg prometheus.Registerer, n *Node) error {
 		}
 		return 0
 	})
-	gauge("rival_cluster", "1 while this single node takes no writes, because a node of its --bootstrap answers for another cluster.", func() float64 {
+	gauge("rival_cluster", "1 while this single node takes no writes, because a node of its --bootstrap belongs to another cluster.", func() float64 {
 		if n.rivalry.err() != nil {
 			return 1
 		}

@@ -45,7 +45,7 @@ func TestCountersOfAlarmsExistFromTheStart(t *testing.T) {
 // The manual of a node describes each metric that the alarms and the dashboard use.
 func TestMetricsOfAlarmsAndDashboardExist(t *testing.T) {
 	t.Parallel()
-	page := string(getFromNewNode(t, "/docs/howto/monitor.md"))
+	page := string(getFromNewNode(t, "/docs/reference/metrics.md", "/docs/howto/monitor.md"))
 	for _, file := range []string{"../docs/howto/alarms/rules.yml", "../packaging/monitoring/grafana.json"} {
 		text, err := os.ReadFile(file)
 		names := regexp.MustCompile(`(runlog_[a-z_]+?)(?:_bucket|_sum|_count)?\b`).FindAllStringSubmatch(string(text), -1)
@@ -60,7 +60,8 @@ func TestMetricsOfAlarmsAndDashboardExist(t *testing.T) {
 	}
 }
 
-func getFromNewNode(t *testing.T, path string) []byte {
+// getFromNewNode returns the bodies of the paths, one after the other.
+func getFromNewNode(t *testing.T, paths ...string) (bodies []byte) {
 	t.Helper()
 	me := server.Member{ID: "n1"}
 	for _, addr := range []*string{&me.HTTP, &me.Raft} {
@@ -86,7 +87,15 @@ func getFromNewNode(t *testing.T, path string) []byte {
 	if _, err := cl.CreateRun(ctx, client.NewRun{RunID: "r"}); err != nil { // waits until the node serves
 		t.Fatal(err)
 	}
-	resp, err := http.Get("http://" + me.HTTP + path)
+	for _, path := range paths {
+		bodies = append(bodies, bodyOf(t, "http://"+me.HTTP+path)...)
+	}
+	return bodies
+}
+
+func bodyOf(t *testing.T, url string) []byte {
+	t.Helper()
+	resp, err := http.Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -90,7 +90,9 @@ type Config struct {
 	DroppedLogLines func() uint64
 	// RaftMetrics adds the metrics of the Raft library. They are global, so set it for only one node of a process.
 	RaftMetrics bool
-	// Commands returns the commands and flags of the program in Markdown, for the manual. It is optional.
+	// Commands is ignored.
+	//
+	// Deprecated: The manual always has the commands and flags of runlog.
 	Commands func() string
 	// Advise returns what the operator can do about an error of joining, or "". It is optional.
 	Advise func(error) string

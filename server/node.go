@@ -166,7 +166,7 @@ func (n *Node) openAPI(registry *prometheus.Registry) (_ http.Handler, err error
 	c, api := n.cfg, apiConfig(n.raft, n.state, n.archive, n.cfg.Security)
 	api.WebhookTargets = gateway.WebhookTargets{Allow: c.WebhookAllow}
 	api.LongPoll, api.StreamWindow, api.MinLease = c.LongPoll, c.StreamWindow, c.MinLease
-	api.Logger, api.Registry, api.Access, api.Commands = c.log, registry, c.access, c.Commands
+	api.Logger, api.Registry, api.Access = c.log, registry, c.access
 	if c.Skips {
 		api.Skips = skips{raftlog.NewSkipper(n.raft), n.state}
 	}

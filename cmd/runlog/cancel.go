@@ -32,7 +32,7 @@ type cancelCmd struct {
 	Caller event.RunID      `type:"word" help:"Only the children of this run." env:"-" file:"-" placeholder:"RUN"`
 	cli.Selection
 	Deferred  bool   `help:"Also cancel deferred children. The filters skip them, because they clean up after their callers." env:"-" file:"-"`
-	Questions bool   `help:"Also cancel the pending questions of runs, so that no later approval continues their work." env:"-" file:"-"`
+	Questions bool   `help:"Also cancel the pending interrupts of runs, so that no later approval continues their work." env:"-" file:"-"`
 	Output    string `short:"o" enum:"text,json" default:"text" help:"text or json."`
 }
 

@@ -22,7 +22,7 @@ type clusterCmd struct {
 	Transfer  clusterTransferCmd  `cmd:"" help:"Transfer the leadership to another node."`
 	Retention clusterRetentionCmd `cmd:"" help:"Print or change how long ended runs are kept."`
 	Archive   clusterArchiveCmd   `cmd:"" help:"Print the state of the archive, or switch it on or off."`
-	Recover   clusterRecoverCmd   `cmd:"" help:"Make a new cluster from one stopped node, when a majority of the nodes is lost."`
+	Recover   clusterRecoverCmd   `cmd:"" help:"Make a new cluster from one stopped node, when the quorum is lost for good."`
 }
 
 // clusterStatusCmd prints the nodes.

@@ -25,7 +25,7 @@ type devCmd struct {
 	HTTPPort int    `name:"http-port" help:"HTTP port of the first node. The other nodes use the next two ports." default:"4437"`
 	RaftPort int    `name:"raft-port" help:"Raft port of the first node. The other nodes use the next two ports." default:"5437"`
 
-	Origins []gateway.Origin `help:"Origins of web pages that may use the cluster, beside localhost: https://app.example.com" placeholder:"ORIGIN"`
+	Origins []gateway.Origin `help:"Origins of frontends that may use the cluster, beside localhost: https://app.example.com" placeholder:"ORIGIN"`
 
 	Temporary bool `help:"Run one node for tests, with a free port and temporary data, and print \"ready URL\". It ends with the process that has started it. POST /v1/test/skip with {\"ms\":N} moves its time." env:"-"`
 }

@@ -69,7 +69,7 @@ func (c *devCmd) temporaryConfig(dir string, l net.Listener, t *cli.Terminal) se
 		HeartbeatTimeout: 20 * time.Millisecond, ElectionTimeout: time.Second, // the first election begins after one or two heartbeats
 		DiskLowBytes: 64 << 20, DiskFullBytes: 32 << 20,
 		Origins: c.Origins, WebhookAllow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
-		Version: web.Version(), Commands: commandReference(),
+		Version:   web.Version(),
 		AdjustAPI: warnOfIgnored(textLogger(t.Err)),
 		Logger:    slog.New(slog.NewTextHandler(t.Err, &slog.HandlerOptions{Level: slog.LevelError})),
 	}

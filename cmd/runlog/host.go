@@ -35,7 +35,7 @@ type hostCmd struct {
 	Interrupted string  `help:"What happens to a prompt whose host died: continue or fail." enum:"continue,fail" default:"continue"`
 	LeaseMs     int64   `help:"How long a host that does not respond keeps its runs, in ms. Default: ${default}." default:"15000" placeholder:"MS"`
 	TakeoverMs  int64   `help:"How long these runs then wait for another host, in ms. Default: ${default}." default:"60000" placeholder:"MS"`
-	AcceptRuns  bool    `help:"Answer runs that other clients created, even if other machines can reach the nodes."`
+	AcceptRuns  bool    `help:"Work on runs that other clients created, even if other machines can reach the nodes."`
 	Insecure    bool    `help:"Listen on an address that is not loopback. There is no authentication, and an agent can run commands."`
 	Worker      bool    `hidden:""`
 

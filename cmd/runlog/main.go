@@ -41,13 +41,13 @@ type commandLine struct {
 	Demo       demo.Command     `cmd:"" group:"local" help:"Kill the host of a run in the middle of a tool call and watch another take over."`
 	DemoHost   demo.HostCommand `cmd:"" group:"local" hidden:""`
 
-	Ask     askCmd     `cmd:"" group:"runs" help:"Create a run with a user's message, for a host to answer."`
+	Ask     askCmd     `cmd:"" group:"runs" help:"Create a run with a user message, and queue it for a host."`
 	Runs    runsCmd    `cmd:"" group:"runs" help:"List runs, or watch their changes."`
 	Threads threadsCmd `cmd:"" group:"runs" help:"List threads, the latest activity first."`
 	Search  searchCmd  `cmd:"" group:"runs" help:"Find the messages that contain words."`
 	Stats   statsCmd   `cmd:"" group:"runs" help:"Count runs, tool calls and tokens. The default is the last 24 hours."`
 	Cancel  cancelCmd  `cmd:"" group:"runs" help:"Request the end of a run. If its host does not end it, the cluster does."`
-	Retry   retryCmd   `cmd:"" group:"runs" help:"Continue runs that have failed or are lost. Their finished steps do not run again."`
+	Retry   retryCmd   `cmd:"" group:"runs" help:"Resume runs that have failed or are lost. Their finished steps do not run again."`
 	Retain  retainCmd  `cmd:"" group:"runs" help:"Set how long one run is kept after its end."`
 	Erase   eraseCmd   `cmd:"" group:"runs" help:"Delete the threads of a user, and erase their content from all nodes and the archive."`
 	Agents  agentsCmd  `cmd:"" group:"runs" help:"List the agents with their queues. Pause or resume them, and change their settings."`
@@ -197,7 +197,7 @@ func newParser(cl *commandLine, options ...kong.Option) *kong.Kong {
 		cli.Trimming(),
 		kong.Name("runlog"),
 		kong.Vars{"version": versionLine()},
-		kong.Description("A replicated log for runs of AI agents. Text, tool calls and state of a run are kept even if its process crashes."),
+		kong.Description("A replicated log for runs of AI agents. It gives them durable execution: text, tool calls and state of a run are kept even if its process crashes."),
 		kong.DefaultEnvars("RUNLOG"),
 		commandGroups,
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true}),

@@ -20,7 +20,7 @@ import (
 type readyCmd struct {
 	Server []string `help:"URLs of the nodes. All of them must be ready. Default: those in the access file, or http://127.0.0.1:4437." type:"node" placeholder:"URL"`
 	cli.CredentialFile
-	Live bool          `help:"Only ask whether the process answers. A node that fails this must be restarted."`
+	Live bool          `help:"Only check that the process responds (liveness). A node that fails this must be restarted."`
 	Wait time.Duration `help:"How long to wait until the nodes are ready." default:"0s"`
 }
 

@@ -14,9 +14,9 @@ import (
 
 func TestCommandReference(t *testing.T) {
 	t.Parallel()
-	text := commandReference()()
+	text := commandReference()
 	for _, want := range []string{
-		"### runlog cluster remove\n",
+		"## runlog cluster remove\n",
 		"| `--id=n1` | `RUNLOG_ID` | required | This node's id.",
 		"| `--[no-]voter` | `RUNLOG_VOTER` | true |",
 		"| `--check` |  |  |",

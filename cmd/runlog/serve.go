@@ -52,7 +52,7 @@ type serveCmd struct {
 
 	cli.CredentialFile // for --join through a proxy
 
-	Origins []gateway.Origin `help:"Origins of web pages that may use a node on a loopback address, in addition to localhost: https://app.example.com. With --secure, only these pages may use the node." placeholder:"ORIGIN"`
+	Origins []gateway.Origin `help:"Origins of frontends that may use a node on a loopback address, in addition to localhost: https://app.example.com. With --secure, only these origins may use the node." placeholder:"ORIGIN"`
 
 	WebhookAllow []netip.Prefix `help:"Private or loopback networks to which webhooks of subscriptions may be sent, also over http and by the name of a service." placeholder:"CIDR"`
 
@@ -204,7 +204,7 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 		ScrubInterval: c.ScrubInterval, MinLease: c.MinLease, LongPoll: c.LongPoll, StreamWindow: c.StreamWindow,
 		DiskLowBytes: c.DiskLow << 20, DiskFullBytes: c.DiskFull << 20, NoRepair: !c.Repair, IndexBytes: int64(c.IndexSize << 20),
 		Archive: archive.Config{PackEvery: c.ArchivePackEvery, RoundEvery: c.ArchiveRoundEvery},
-		Version: web.Version(), Traces: c.Traces, TraceRuns: c.TraceRuns, TraceTexts: c.TraceTexts, RaftMetrics: true, Advise: cli.Distrust, Commands: commandReference(),
+		Version: web.Version(), Traces: c.Traces, TraceRuns: c.TraceRuns, TraceTexts: c.TraceTexts, RaftMetrics: true, Advise: cli.Distrust,
 		WallClock: func() time.Time { return time.Now().Add(c.ClockOffset) },
 		OnAbandon: func() { time.AfterFunc(exitWithin, func() { os.Exit(exitFailed) }) },
 		VerifyState: func(ctx context.Context) (uint64, error) {

@@ -101,7 +101,7 @@ var problems = map[string]problemKind{
 	codeForkSourceGone:  {status: 409, title: "The fork's source was deleted", detail: "the stream to fork was deleted; only its existing forks can still read it"},
 
 	CodeBadRequest:       {status: 400, title: "The request cannot be understood"},
-	codeNotFound:         {status: 404, title: "No such resource", detail: "nothing is served at this path; the manual of this node lists the routes at /docs/reference/api.md"},
+	codeNotFound:         {status: 404, title: "No such resource", detail: "nothing is served at this path; the manual of this node lists the routes at /docs/reference/routes.md"},
 	codeMethodNotAllowed: {status: 405, title: "Method not allowed", detail: "this path does not support this method; see the Allow header"},
 	codeUnsupported:      {status: 415, title: "Unsupported encoding", detail: "the body must be sent without a Content-Encoding"},
 	codeOverloaded:       {status: 429, title: "Too much at once", detail: "too many requests are waiting; nothing was done", retry: true},

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/gin-gonic/gin"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/docs"
 	"github.com/runlog/runlog/gateway/access"
@@ -16,15 +15,10 @@ import (
 )
 
 // API serves the files that are part of the binary. Everybody may read them.
-type API struct {
-	// Commands returns the commands and flags of the program in Markdown, and Metrics has the node's metrics. The manual
-	// shows both as tables. They can be nil.
-	Commands func() string
-	Metrics  prometheus.Collector
-}
+type API struct{}
 
 // Routes registers the handlers of this package.
-func (a API) Routes(route request.Router) {
+func (API) Routes(route request.Router) {
 	route(http.MethodGet, "/", access.Nothing, getLinks)
 	route(http.MethodGet, "/openapi.json", access.Nothing, getOpenAPI)
 	route(http.MethodGet, "/js/client.tgz", access.Nothing, getScriptPackage)
@@ -35,7 +29,7 @@ func (a API) Routes(route request.Router) {
 	route(http.MethodGet, "/docs", access.Nothing, func(c *gin.Context) error {
 		return redirect(c, http.StatusFound, "docs/README.md")
 	})
-	route(http.MethodGet, "/docs/*page", access.Nothing, a.getManual)
+	route(http.MethodGet, "/docs/*page", access.Nothing, getManual)
 }
 
 // compactOpenAPI returns the description of the API without the indentation of its file.

@@ -14,6 +14,7 @@ import (
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
 	"github.com/yuin/goldmark/parser"
+	markdownhtml "github.com/yuin/goldmark/renderer/html"
 	markdowntext "github.com/yuin/goldmark/text"
 
 	"github.com/runlog/runlog/docs"
@@ -24,7 +25,7 @@ import (
 // getManual is GET /docs/{page}. The page is a path below docs, for example howto/monitor.md. A node
 // serves the manual of its own version, so the links of alarms work in every network. All links and redirects are
 // relative, because a proxy can serve the node below a path.
-func (a API) getManual(c *gin.Context) error {
+func getManual(c *gin.Context) error {
 	name := strings.TrimPrefix(c.Param("page"), "/")
 	if name == "" {
 		return redirect(c, http.StatusFound, "README.md")
@@ -41,7 +42,7 @@ func (a API) getManual(c *gin.Context) error {
 	h.Set("Cache-Control", "no-cache") // an upgraded node has other pages
 	switch path.Ext(name) {
 	case ".md":
-		if content, err = renderManual(file, docs.Fill(content, a.tables())); err != nil {
+		if content, err = renderManual(file, content); err != nil {
 			return err
 		}
 		h.Set("Content-Type", "text/html; charset=utf-8")
@@ -85,7 +86,12 @@ func manualRoot(name string) string { return strings.Repeat("../", strings.Count
 
 // renderManual converts a page to HTML. file is its path in the repository.
 func renderManual(file string, source []byte) ([]byte, error) {
-	markdown := goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
+	markdown := goldmark.New(
+		goldmark.WithExtensions(extension.Table),
+		goldmark.WithParserOptions(parser.WithAutoHeadingID()),
+		// A renamed heading keeps its old anchor as HTML. The pages are part of the binary, so they are trusted.
+		goldmark.WithRendererOptions(markdownhtml.WithUnsafe()),
+	)
 	tree := markdown.Parser().Parse(markdowntext.NewReader(source))
 	var title string
 	var links []*ast.Link

@@ -26,7 +26,7 @@ type Quickstart struct {
 	HTTPPort int           `name:"http-port" help:"HTTP port of the first node. If a port is in use, all nodes get free ports." default:"4437"`
 	RaftPort int           `name:"raft-port" help:"Raft port of the first node." default:"5437"`
 
-	Origins []gateway.Origin `help:"Origins of web pages that may use the cluster, beside localhost: https://app.example.com" placeholder:"ORIGIN"`
+	Origins []gateway.Origin `help:"Origins of frontends that may use the cluster, beside localhost: https://app.example.com" placeholder:"ORIGIN"`
 }
 
 // Run shows the demonstration and returns an error if any result is wrong.

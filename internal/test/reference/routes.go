@@ -1,4 +1,4 @@
-package docs
+package reference
 
 import (
 	"cmp"
@@ -8,16 +8,22 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 )
 
-// Routes returns [OpenAPI] as Markdown: the routes, grouped by their tags, and a section for each schema.
-var Routes = sync.OnceValue(func() string {
+const routesHead = `# Routes
+
+This page shows [openapi.yaml](../openapi.yaml). [HTTP API](api.md) has the rules that all routes share.
+
+`
+
+// Routes returns the page for an OpenAPI document in JSON: the routes, grouped by their tags, and a section for each schema.
+func Routes(openAPI []byte) (string, error) {
 	var api document
-	if err := json.Unmarshal(OpenAPI, &api); err != nil {
-		panic(err) // the document is part of the binary, and a test reads it
+	if err := json.Unmarshal(openAPI, &api); err != nil {
+		return "", fmt.Errorf("read the OpenAPI document: %w", err)
 	}
 	var b strings.Builder
+	b.WriteString(routesHead)
 	for _, tag := range api.Tags {
 		fmt.Fprintf(&b, "## Routes: %s\n\n%s\n\n%s", tag.Name, Text(tag.Description), api.routesOf(tag.Name))
 	}
@@ -26,8 +32,8 @@ var Routes = sync.OnceValue(func() string {
 		s := api.Components.Schemas[name]
 		fmt.Fprintf(&b, "### Schema %s\n\n%s\n\n%s", name, s.line(), s.table())
 	}
-	return b.String()
-})
+	return b.String(), nil
+}
 
 // document has the parts of an OpenAPI document that [Routes] shows.
 type document struct {
@@ -162,7 +168,7 @@ func (s *schema) kind() string {
 	return text
 }
 
-func (s *schema) table() string { return Table([]string{"member", "type", "meaning"}, s.members("")) }
+func (s *schema) table() string { return Table([]string{"field", "type", "meaning"}, s.members("")) }
 
 // members returns a row for each member, and for the members of the objects in it that have no schema of their own.
 func (s *schema) members(prefix string) (rows [][]string) {

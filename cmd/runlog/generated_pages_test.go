@@ -1,0 +1,130 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alecthomas/kong"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/docs"
+	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/internal/freeport"
+	"github.com/runlog/runlog/internal/test/reference"
+	"github.com/runlog/runlog/server"
+)
+
+var update = flag.Bool("update", false, "rewrite the generated pages in docs/reference")
+
+// The committed pages for flags, routes, error codes and metrics say what the code says.
+func TestGeneratedPages(t *testing.T) {
+	t.Parallel()
+	const command = "go test ./cmd/runlog -run GeneratedPages -update"
+	routes, err := reference.Routes(docs.OpenAPI)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages := map[string]string{
+		"flags.md":   commandReference(),
+		"routes.md":  routes,
+		"errors.md":  reference.Errors(),
+		"metrics.md": reference.Metrics(metricsOfNewNode(t)),
+	}
+	for name, text := range pages {
+		path, want := "../../docs/reference/"+name, reference.Page(command, text)
+		if *update {
+			if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got, err := os.ReadFile(path); err != nil || string(got) != want {
+			t.Errorf("docs/reference/%s is missing or out of date: run %s", name, command)
+		}
+	}
+}
+
+// metricsOfNewNode runs a node until the end of the test, and returns its registry.
+func metricsOfNewNode(t *testing.T) *prometheus.Registry {
+	t.Helper()
+	me := server.Member{ID: "n1"}
+	for _, addr := range []*string{&me.HTTP, &me.Raft} {
+		var err error
+		if *addr, err = freeport.Addr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	registry := make(chan *prometheus.Registry, 1)
+	cfg := server.Config{
+		ID: me.ID, Dir: t.TempDir(), HTTPAddr: me.HTTP, RaftAddr: me.Raft, Bootstrap: []server.Member{me},
+		DroppedLogLines: func() uint64 { return 0 },
+		AdjustAPI:       func(api *gateway.Config) { registry <- api.Registry },
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() {
+		defer stop()
+		ended <- server.Run(ctx, cfg)
+	}()
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	cl, err := client.New(client.Config{Servers: []string{"http://" + me.HTTP}, RetryFor: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := cl.Cluster(ctx); err != nil { // a node that serves has registered all its metrics
+		t.Fatal(err)
+	}
+	return <-registry
+}
+
+// commandReference returns the page with all commands and flags.
+func commandReference() string {
+	var b strings.Builder
+	b.WriteString("# Commands and flags\n\n`--help` prints the same texts. [Command line](cli.md) has the rules that all commands share.\n\n")
+	for _, command := range newParser(new(commandLine)).Model.Leaves(true) {
+		b.WriteString(describeCommand(command))
+	}
+	return b.String()
+}
+
+// describeCommand returns the section of a command, with the flags of its group but without the global ones.
+func describeCommand(command *kong.Node) string {
+	var rows [][]string
+	for _, arg := range command.Positional {
+		rows = append(rows, []string{"`" + arg.Summary() + "`", "", reference.Text(arg.Default), reference.Text(arg.Help)})
+	}
+	name := ""
+	for node := command; node.Parent != nil; node = node.Parent {
+		name = " " + node.Name + name
+		for _, flag := range node.Flags {
+			if !flag.Hidden {
+				rows = append(rows, describeFlag(flag))
+			}
+		}
+	}
+	table := reference.Table([]string{"argument or flag", "environment", "default", "meaning"}, rows)
+	return fmt.Sprintf("## runlog%s\n\n%s\n\n%s", name, reference.Text(command.Help+" "+command.Detail), table)
+}
+
+func describeFlag(flag *kong.Flag) []string {
+	usage, byDefault, variable := flag.String(), reference.Text(flag.Default), ""
+	if flag.Tag.Negatable != "" {
+		usage = "--[no-]" + flag.Name
+	}
+	if flag.Required {
+		byDefault = "required"
+	}
+	if len(flag.Envs) > 0 && flag.Envs[0] != "-" {
+		variable = "`" + flag.Envs[0] + "`"
+	}
+	return []string{"`" + usage + "`", variable, byDefault, reference.Text(flag.Help)}
+}
