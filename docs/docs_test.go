@@ -44,15 +44,23 @@ func pages(t *testing.T) map[string]string {
 
 var link = regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
 
-// anchors returns the fragments that GitHub gives a page's headings.
+var (
+	oldAnchor   = regexp.MustCompile(`<a id="([\w-]+)"></a>`)
+	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+)
+
+// anchors returns the fragments that GitHub gives a page's headings, and those that the page keeps for old links.
 func anchors(text string) map[string]bool {
 	found := map[string]bool{}
+	for _, id := range captures(oldAnchor, text) {
+		found["#"+id] = true
+	}
 	for line := range strings.Lines(text) {
 		heading, ok := strings.CutPrefix(strings.TrimLeft(line, "#"), " ")
 		if !ok || line[0] != '#' {
 			continue
 		}
-		slug := regexp.MustCompile(`[^\p{L}\p{N} _-]`).ReplaceAllString(strings.ToLower(strings.TrimSpace(heading)), "")
+		slug := notInAnchor.ReplaceAllString(strings.ToLower(strings.TrimSpace(heading)), "")
 		found["#"+strings.ReplaceAll(slug, " ", "-")] = true
 	}
 	return found
@@ -60,7 +68,10 @@ func anchors(text string) map[string]bool {
 
 func TestLinks(t *testing.T) {
 	t.Parallel()
-	all := pages(t)
+	all, anchorsOf := pages(t), map[string]map[string]bool{}
+	for page, text := range all {
+		anchorsOf[page] = anchors(text)
+	}
 	for page, text := range all {
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
 			target, fragment := m[1], m[2]
@@ -75,7 +86,7 @@ func TestLinks(t *testing.T) {
 				t.Errorf("%s links to %s, which is not there", page, target)
 				continue
 			}
-			if fragment != "" && !anchors(all[path])[fragment] {
+			if fragment != "" && !anchorsOf[path][fragment] {
 				t.Errorf("%s links to %s%s, which has no such heading", page, target, fragment)
 			}
 		}

@@ -22,3 +22,17 @@ func TestOldAddresses(t *testing.T) {
 		}
 	}
 }
+
+// Each anchor of a released page still exists. A line of testdata/anchors.txt has a page and its anchors.
+func TestOldAnchors(t *testing.T) {
+	t.Parallel()
+	for line := range strings.Lines(page(t, "testdata/anchors.txt")) {
+		name, fragments, _ := strings.Cut(line, " ")
+		present := anchors(page(t, name))
+		for fragment := range strings.FieldsSeq(fragments) {
+			if !present["#"+fragment] {
+				t.Errorf(`%s has lost an anchor: put <a id=%q></a> before its new section`, name, fragment)
+			}
+		}
+	}
+}

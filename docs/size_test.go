@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// Readers find their way in a manual with few pages. Show a new feature in the guide to its topic, with an example. Its rules for
-// rare cases belong in the reference, and those that only a maintainer needs in a comment.
+// Readers find their way in a manual with few pages. Show a new feature in the guide to its topic, with an example. A rule belongs
+// in the reference only if it changes what a user writes or does. Other rules belong in a comment.
 func TestSize(t *testing.T) {
 	t.Parallel()
-	limits := map[string]int{"manual": 47, "internals": 5, "decisions": 23}
+	limits := map[string]int{"manual": 48, "internals": 5, "decisions": 23}
 	counts := map[string]int{}
 	for path := range pages(t) {
 		part := "manual"

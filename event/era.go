@@ -4,6 +4,8 @@ import "math"
 
 // Era is the time from one restore to the next. A restore loses what came after its backup, but readers can have seen that.
 // So offsets of changes and cursors of threads contain the number of their era. Before the first restore, it is 0.
+//
+// Two restores of one backup get the same number with a chance of 1 in 4,096.
 type Era struct {
 	Number uint64 // grows with each restore, and differs between restores of one backup
 	Index  uint64 // of its first entry in the Raft log

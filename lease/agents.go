@@ -77,6 +77,8 @@ func (b *board) recount(o *offer, state places.State) {
 
 // breakDeadlock lets the claims look again at agents that only wait for each other, or for a limit that one of their ready runs
 // keeps. A change of one agent can bring another one into this state.
+//
+// The cluster knows only of calls. It cannot help a run that waits for another run in a different way.
 func (b *board) breakDeadlock() {
 	gate := b.gate()
 	for agent, all := range b.ready {

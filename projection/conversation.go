@@ -49,6 +49,9 @@ func (c *conversation) reset() {
 // second case it also returns the entry. Ids are JSON strings, and an absent id stays absent.
 //
 // [naming] does not see the messages. So it can name a message that is gone, and whose id now belongs to another one.
+//
+// This happens if a text that a snapshot has removed comes back as reasoning. The tool history and live events keep the
+// original id, so a connected client then has two messages with it.
 func (c *conversation) placeFor(id string, same func(*message) bool) (string, *entry) {
 	if id == "" {
 		return "", nil

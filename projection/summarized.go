@@ -10,6 +10,9 @@ import (
 
 // ShortConversation is a conversation in which the newest summary replaces the messages that it covers. It is valid until its
 // transcript changes.
+//
+// A copy of a summary in an input or a snapshot is an ordinary activity. A signature of unknown origin counts as
+// Anthropic's.
 type ShortConversation struct {
 	// Transcript can only be read. It has, in this order: the older instructions, the summary, the older calls whose outcome the
 	// summary cannot know, and the messages from the cut on.

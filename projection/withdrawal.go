@@ -7,6 +7,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// A step that runs again writes its withdrawn text at the end of the transcript. So that text follows the texts of its
+// finished inner steps.
+
 // withdraws reports whether the event withdraws its message or call; see [event.WithdrawnKey].
 func (f *fields) withdraws() bool {
 	switch f.typ {

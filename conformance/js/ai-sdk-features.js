@@ -56,7 +56,7 @@ export const features = [
     name: "`output`", shows: /"output":\{"city"/, script: [calls("look"), () => say('{"city":', `"${fresh()}"}`)], once: true,
     options: ({ tool }) => ({ tools: tool("look"), output: Output.object({ schema: z.object({ city: z.string() }) }) }),
   },
-  { name: "an answer that a limit cuts off", shows: /length/, script: [() => [...say("half ", fresh()), finish("length")]] },
+  { name: "a reply that a limit cuts off", shows: /length/, script: [() => [...say("half ", fresh()), finish("length")]] },
   {
     name: "tools, in turn and in parallel", parallel: true, script: [() => [...say(fresh()), call("a", { n: 1 }), call("b")], calls("a", { n: 2 })],
     options: ({ tool }) => ({ tools: { ...tool("a"), ...tool("b", () => "42") } }),
@@ -100,13 +100,13 @@ export const features = [
     options: ({ tool }) => ({ tools: { remote: dynamicTool({ ...tool("remote", () => ({ content: [{ type: "text", text: fresh() }] }), asText(({ content }) => content[0].text)).remote }) } }),
   },
   {
-    name: "tools of the provider", note: "A page gets them when the answer of the model is complete.",
+    name: "tools of the provider", note: "The frontend gets them when the reply of the model is complete.",
     options: () => ({ tools: { search: { type: "provider", id: "test.search", args: {}, isProviderExecuted: true, inputSchema: z.object({}) } } }),
     script: [() => { const made = call("search", {}, { providerExecuted: true }); return [made, { type: "tool-result", toolCallId: made.toolCallId, toolName: "search", result: { hit: fresh() } }, ...say("answer")]; }],
   },
   { name: "`toolSearch`", script: [calls("search", { query: "pay" }), calls("pay")], options: ({ tool }) => ({ tools: { search: toolSearch(), ...tool("pay", undefined, { deferLoading: true }) } }) },
   {
-    name: "tools of the page", shows: /Rome/, script: [calls("locate")], options: () => ({ tools: { locate: tool({ inputSchema: z.object({ n: z.number() }) }) } }),
+    name: "tools of the frontend", shows: /Rome/, script: [calls("locate")], options: () => ({ tools: { locate: tool({ inputSchema: z.object({ n: z.number() }) }) } }),
     decide: (chat, { toolCallId }) => chat.addToolOutput({ tool: "locate", toolCallId, output: { city: "Rome" } }),
   },
   {

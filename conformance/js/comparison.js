@@ -196,19 +196,24 @@ function differences(got, wanted, path) {
 }
 
 /**
- * checkTable fails unless the table after `<!-- features: … -->` has exactly these rows. UPDATE_DOCS=1 rewrites it.
+ * checkTable fails unless the text after `<!-- features: … -->` has exactly these features. UPDATE_DOCS=1 rewrites it.
+ * One sentence lists the features that simply work, and a table has the others.
  * @param {string} page
  * @param {Feature[]} features
  */
 function checkTable(page, features) {
-  const rows = [...new Set(features.map(({ name }) => name))].map((name) => {
+  const plain = [], rows = [];
+  for (const name of new Set(features.map(({ name }) => name))) {
     const own = features.filter((feature) => feature.name === name);
-    return `| ${name} | ${own[0].refused ? "is refused" : "works"} | ${own.flatMap(({ note }) => (note ? `${note} ` : [])).join("")}|\n`;
-  });
+    const notes = own.flatMap(({ note }) => (note ? `${note} ` : [])).join("");
+    if (own[0].refused || notes) rows.push(`| ${name} | ${own[0].refused ? "is rejected" : "works"} | ${notes}|\n`);
+    else plain.push(name);
+  }
+  const section = `These work unchanged: ${plain.join("; ")}.\n\n| Feature | With runlog | Note |\n|---|---|---|\n${rows.join("")}`;
   const file = new URL(`../../docs/howto/${page}`, import.meta.url), text = readFileSync(file, "utf8");
-  const table = /(<!-- features: .* -->\n)(\|.*\n)*/;
+  const table = /(<!-- features: .* -->\n)(These .*\n\n)?(\|.*\n)*/;
   assert.ok(table.test(text), `${page} has no table of features`);
-  const wanted = text.replace(table, (_, marker) => `${marker}| Feature | With runlog | Note |\n|---|---|---|\n${rows.join("")}`);
+  const wanted = text.replace(table, (_, marker) => marker + section);
   if (process.env.UPDATE_DOCS) writeFileSync(file, wanted);
   else assert.ok(text === wanted, `${page} is out of date. Run this test with UPDATE_DOCS=1`);
 }

@@ -59,7 +59,7 @@ export const features = [
     question: { content: [{ type: "text", content: "Look" }, { type: "image", source: { type: "data", value: "AQL/", mimeType: "image/png" }, metadata: { detail: "low" } }] },
   },
   { name: "reasoning with signatures", shows: /signed/, script: [() => [...think(), ...say(fresh()), ...call("a", {}, { metadata: { thoughtSignature: fresh() } })]], options: ({ tool }) => ({ tools: [tool("a")] }) },
-  { name: "an answer that a limit cuts off", shows: /half/, script: [() => [...say("half ", fresh()), { type: "RUN_FINISHED", finishReason: "length" }]] },
+  { name: "a reply that a limit cuts off", shows: /half/, script: [() => [...say("half ", fresh()), { type: "RUN_FINISHED", finishReason: "length" }]] },
   {
     name: "tools, in turn and in parallel", parallel: true, script: [() => [...say(fresh()), ...call("a", { n: 1 }), ...call("b")], calls("a", { n: 2 })],
     options: ({ tool }) => ({ tools: [tool("a"), tool("b", () => "42")] }),
@@ -90,7 +90,7 @@ export const features = [
   },
   { name: "lazy tools", script: [calls("__lazy__tool__discovery__", { toolNames: ["pay"] }), calls("pay")], options: ({ tool }) => ({ tools: [tool("pay", undefined, { lazy: true })] }) },
   { name: "the tools of `mcp` clients", script: [calls("remote")], options: ({ tool }) => ({ mcp: { clients: [{ tools: async () => [tool("remote", undefined, { metadata: { mcp: { serverToolName: "remote" } } })], close: async () => {} }] } }) },
-  { name: "tools of the page", shows: /Rome/, script: [calls("locate")], decide: answers({ city: "Rome" }), options: () => ({ tools: [toolDefinition({ name: "locate", description: "Finds the user." })] }) },
+  { name: "tools of the frontend", shows: /Rome/, script: [calls("locate")], decide: answers({ city: "Rome" }), options: () => ({ tools: [toolDefinition({ name: "locate", description: "Finds the user." })] }) },
   { name: "approvals", variant: "given", script: [calls("pay")], decide: answers({ approved: true }), options: paying },
   { name: "approvals", variant: "denied", script: [calls("pay")], decide: answers({ approved: false }), options: paying },
   { name: "approvals", variant: "cancelled", script: [calls("pay")], decide: () => ({ status: "cancelled" }), options: paying },

@@ -1,4 +1,4 @@
-// Runs the host of docs/howto/http.md. It and a host of the JavaScript package continue each other's runs.
+// Runs the host that docs/howto/http.md explains. It and a host of the JavaScript package continue each other's runs.
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -10,7 +10,7 @@ import { test } from "node:test";
 import { kill, startCluster, until } from "../../js/tests/stage.js";
 
 process.chdir(import.meta.dirname);
-const source = readFileSync("../../docs/howto/http.md", "utf8").split("```python\n")[1].split("```")[0];
+const source = readFileSync("../../examples/http-host/host.py", "utf8");
 
 /** @param {string[]} command */
 function withPython(...command) {

@@ -167,9 +167,10 @@ func TestTheGuideShowsThisCode(t *testing.T) {
 	read := func(path string) string { return string(must(os.ReadFile(path))) }
 	_, section, _ := strings.Cut(read("../../docs/howto/steps.md"), "### A chat in Go")
 	blocks := strings.Split(section, "```go\n")[1:]
-	for i, file := range []string{"chat.go", "approvals.go"} {
-		if code, _, _ := strings.Cut(blocks[i], "```"); !strings.Contains(read(file), code) {
-			t.Errorf("%s does not have\n%s", file, code)
-		}
+	if len(blocks) != 1 {
+		t.Fatalf("the section has %d blocks of Go, want one", len(blocks))
+	}
+	if code, _, _ := strings.Cut(blocks[0], "```"); !strings.Contains(read("chat.go"), code) {
+		t.Errorf("chat.go does not have\n%s", code)
 	}
 }

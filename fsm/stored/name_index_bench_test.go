@@ -24,6 +24,10 @@ var (
 // BenchmarkAge reports the CPU time of the state machine for a new run with its own thread, as the state grows. The defaults
 // are a model at a scale of 1 to 16,384: the first day, 30 days, 90 days and a year at 50 runs a second. One iteration is
 // half a second of that load, with its flush. Use -benchtime 40x, so that the measurement adds few runs.
+//
+// On two shared cores of an AMD EPYC, with the files in memory, the four states took 0.11, 0.12, 0.11 and 0.17 ms. Repeated
+// measurements differ by up to a half. Two million real runs took 0.11 ms, with -benchtime 200x -age.ranges 65536 -age.runs
+// 2000000 -timeout 0. A whole node with the model's limit took 1.2 ms on the first day, and 1.5 ms after the year.
 func BenchmarkAge(b *testing.B) {
 	stored.LimitNameRanges(b, uint32(*ageRanges))
 	dir := *ageDir

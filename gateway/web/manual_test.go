@@ -45,6 +45,7 @@ func TestManualLinks(t *testing.T) {
 		"js/README.md":     "<title>@runlog/client",
 		"js/index.d.ts":    "export ",
 		"python/README.md": `<h2 id="openai-agents-sdk">`,
+		"howto/repair.md":  `<a id="a-lost-majority"></a>`,
 		"web-page.png":     "\x89PNG",
 		"howto/monitor.md": "dashboard grafana.json (packaging/monitoring/grafana.json in the repository).",
 	} {

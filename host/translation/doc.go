@@ -3,4 +3,8 @@
 // same updates that the agent sent, in the same order and each once.
 //
 // The package only computes. It uses neither the log nor the agent.
+//
+// The arguments of a call are its last rawInput, or else its diffs or locations. Its result is made from rawOutput, the
+// terminal output and content. A call that is unfinished at the end of its turn gets its output so far, and a later report
+// replaces that.
 package translation

@@ -9,6 +9,14 @@ import (
 )
 
 // A retry from a step gets what a takeover at the first begin of that step would have got. That place is the cut.
+//
+// After several retries, the step can be in any of the failed runs. Activities, state, progress and tokens after the cut
+// stay. Sleeps after it start again, and the agent need not call the steps that began after it. An approved tool has its
+// call in an earlier run, so it never runs again.
+//
+// The retry needs force if another step has succeeded after the cut, or if a tool or a step that must not repeat has begun
+// there. Packages up to level 12 do not store that a step must not repeat, so such a step that has only begun needs no
+// force.
 
 // Cut describes what lies after the cut.
 type Cut struct {

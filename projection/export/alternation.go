@@ -9,6 +9,9 @@ import (
 
 // Gemini and the chat templates of many open models require that the user begins, and that the assistant has answered before the
 // user speaks again. A conversation breaks these rules after a failed or stopped answer, for example.
+//
+// The formats of Anthropic and Gemini join two user messages instead of adding a note. Anthropic gets no note after signed
+// thinking.
 
 const (
 	// opening is the first message if a conversation does not begin with the user.

@@ -12,6 +12,8 @@ var outputTypes = map[string]string{"tool_search_call": "tool_search_output", "m
 
 // outputFor returns the items that answer the call of a built-in tool that the program runs. If the result is such an item, it
 // stays as it is. For any other result of an unknown tool, outputFor returns nil.
+//
+// A call without a result gets a failure for a shell or a patch, a blank screenshot, or a denied approval.
 func outputFor(call json.RawMessage, e exchange) []json.RawMessage {
 	kind, id, said := text(call, "type"), text(call, pairMember(call)), joinText(e.result)
 	outputType, reference := cmp.Or(outputTypes[kind], kind+"_output"), "call_id"

@@ -9,6 +9,9 @@ import (
 )
 
 // original is an answer that replaces its messages. The exchanges of its turn are its calls of functions, in their order.
+//
+// Edits of only reasoning, activities or built-in tools have no effect on it. A reply of Chat Completions with built-in
+// tools, as in Groq's executed_tools, is not restored. The export has these tools as calls with results.
 type original struct {
 	pieces     []json.RawMessage
 	calls      []json.RawMessage

@@ -25,7 +25,7 @@ def check(page: str, name: str, rows: Iterable[Row]) -> None:
     path, marker = _REPOSITORY / page, f"<!-- features: {name} -->\n"
     before, found, rest = path.read_text(encoding="utf-8").partition(marker)
     assert found, f"{page} lacks the line {marker}"
-    after = re.sub(r"\A(\|.*\n)*", "", rest)
+    after = re.sub(r"\A(These .*\n\n)?(\|.*\n)*", "", rest)
     table = _table(rows)
     if os.environ.get("UPDATE_DOCS"):
         path.write_text(before + marker + table + after, encoding="utf-8")
@@ -34,12 +34,15 @@ def check(page: str, name: str, rows: Iterable[Row]) -> None:
 
 
 def _table(rows: Iterable[Row]) -> str:
-    """Several tests can give the same row. The refused features come last."""
+    """Several tests can give the same row. One sentence lists what simply works. The refused features come last."""
     unique = sorted(dict.fromkeys(rows), key=lambda row: not row.works)
     features = [row.feature for row in unique]
     assert len(set(features)) == len(features), "two rows say different things about one feature"
-    lines = [_line(row.feature, "works" if row.works else "is refused", row.note) for row in unique]
-    return _line("Feature", "With runlog", "Note") + "|---|---|---|\n" + "".join(lines)
+    plain = [row for row in unique if row.works and not row.note]
+    others = [row for row in unique if row not in plain]
+    sentence = "These work unchanged: " + "; ".join(row.feature for row in plain) + ".\n\n"
+    lines = [_line(row.feature, "works" if row.works else "is rejected", row.note) for row in others]
+    return sentence + _line("Feature", "With runlog", "Note") + "|---|---|---|\n" + "".join(lines)
 
 
 def _line(*cells: str) -> str:

@@ -10,6 +10,8 @@ import (
 
 // A retry takes the turn of the failed run. Messages that were queued behind that run, and that no host has seen, are older than
 // the retry but come after it: see [event.Await.Retry] and inTurnOrder in package project.
+//
+// A queued run that resumes an interrupt blocks the retry, because the cluster has already accepted its decision.
 
 // retryRun creates the run that continues the failed run c.Parent. If that retry is the newest run of the thread already, the
 // result is that run. So a failed run has at most one.

@@ -20,6 +20,8 @@ func forgetRun(tx *transaction, id event.RunID) (event.Result, error) {
 }
 
 // forgetPlaces removes what old runs have left at the beginning of a thread, and the thread if that is all.
+//
+// If the first run stays for ever, the thread keeps about 60 bytes for each later run that is deleted, but not its id.
 func forgetPlaces(tx *transaction, thread stored.Fingerprint) (event.Result, error) {
 	head, err := tx.state.FindHead(thread)
 	if err != nil {

@@ -244,6 +244,13 @@ func (n needs) undecided(thread event.ThreadID) (questions []*stored.Interrupt, 
 
 // isEvidence reports whether the run that answers a question needs r to learn what has been done already; see
 // earlierRunsBegin in package project.
+//
+// An interrupt keeps these runs:
+//
+//   - Each run since the interrupt that did not succeed.
+//   - The first completed run since the interrupt, if it has a tool result.
+//   - If a retry has raised the interrupt, the runs that this retry continues.
+//   - If it repeats an older interrupt, the failed runs before it, back to the last completed one.
 func (n needs) isEvidence(r *stored.Run, i *stored.Interrupt) (bool, error) {
 	if r.Status == event.StatusCompleted {
 		return n.mayHaveClosed(r, i)

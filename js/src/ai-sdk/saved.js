@@ -1,4 +1,7 @@
 // An answer as an app saves it in its table.
+//
+// If a reply goes on after a purge, its `version` can skip numbers, and `startedAt` is new. If the cluster has also
+// forgotten the thread, `version` begins at 1 again, so the table can drop that save.
 import { readBranch, readThread } from "../cluster/history.js";
 import { fallback } from "../error.js";
 import { checkName } from "../options/checks.js";

@@ -1,4 +1,11 @@
 // The rows of an app's table that a thread lacks, for example after a turn through another route, or after a purge.
+//
+//   - Nothing is copied into a deleted thread, or one whose first run is deleted. A deletion after all runs were purged
+//     leaves no trace.
+//   - A row is left out if it is queued, is on another branch, or is covered by the newest summary.
+//   - While user messages wait in the queue, rows are added only at the end. A later turn copies the others.
+//   - If an old tab continues a reply, and the table has later rows, no run starts.
+//   - A purged reply comes back as the app has saved it, so the model gets its redacted form.
 import { inputLimit } from "../client/input-files.js";
 import { otherBranches } from "../cluster/branches.js";
 import { readBranch } from "../cluster/history.js";

@@ -1,4 +1,12 @@
 // A ChatTransport of the AI SDK. The id of a chat is the id of its thread.
+//
+//   - A queued message that the user edits moves to the end of the queue.
+//   - A message that was too large or invalid stays in the chat, but the next request leaves it out.
+//   - After `stop()` or a message of another tab, `sendMessage` can end early with `isAbort`. `watch` then streams the
+//     reply.
+//   - Messages of the thread that the chat lacks stay in the conversation. `watch` replaces the initial messages of a
+//     thread that has begun.
+//   - A chat whose thread is deleted sends only its new message, until the cluster forgets the id.
 import { checkCount, timeoutOf } from "../options/checks.js";
 import { checkOptions, warnOfOptions } from "../options/names.js";
 import { Conversation } from "./conversation.js";

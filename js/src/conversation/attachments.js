@@ -1,4 +1,8 @@
 // Notes for rejected attachments. See _attachments.py.
+//
+// After an unclear error, such as "Bad request", the model gets the file once more when it has replied to two turns without
+// it. The error of an agent's own step counts for all models. It must name an attachment, and have the status 400, 413, 415
+// or 422.
 import { hasSummary } from "../events.js";
 import { digest } from "../platform/digest.js";
 import { writerOf } from "./earlier-records.js";

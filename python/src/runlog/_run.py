@@ -246,6 +246,8 @@ class Run(Generic[RunInput]):
 
         With `keep_listening`, it listens until it is cancelled. Without it, an inbox that seems to have lost a race of
         asyncio takes nothing until it is awaited again.
+
+        An inbox that is cancelled while it stores messages still returns them, also inside `asyncio.wait_for`.
         """
         seconds = seconds_left(wait, "wait")
         return await self._on_host(take_inbox(self._execution, escape(name), seconds, listens=keep_listening))

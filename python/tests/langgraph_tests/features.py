@@ -262,7 +262,7 @@ class Routed(MessagesState):
 
 
 ASIDE = Row(
-    "Model calls whose text is not a message, such as a router", note="the text is withdrawn if the run has an answer"
+    "Model calls whose text is not a message, such as a router", note="the text is withdrawn if the run has a reply"
 )
 
 
@@ -310,7 +310,7 @@ def edit_calls() -> Any:
 
 
 @feature(
-    Row("Guardrails that remove or replace an answer", note="it leaves the transcript"),
+    Row("Guardrails that remove or replace a reply", note="it leaves the transcript"),
     "Hello",
     "Again",
     keeps_removed=False,

@@ -1,4 +1,8 @@
-"""The state of an object and of the data in it, at one moment."""
+"""The state of an object and of the data in it, at one moment.
+
+Dataclasses, pydantic models, collections and the program's own classes count as data, at any depth. So do dates, enums,
+Decimal, UUID and Path. Other objects of installed packages do not.
+"""
 
 import argparse
 import dataclasses

@@ -1,4 +1,8 @@
-"""Whether the other side of a TypedAgent gets the value that was sent."""
+"""Whether the other side of a TypedAgent gets the value that was sent.
+
+It does not with a date or a tuple in `Any`, a SecretStr, a subclass that the annotation lacks, or a validator that
+changes a value each time. `inf` raises ValueError, and so do bytes in a model that are not UTF-8.
+"""
 
 import dataclasses
 import sys

@@ -1,4 +1,8 @@
-"""The result of a step's function on its way into a record, and back."""
+"""The result of a step's function on its way into a record, and back.
+
+A Counter, an OrderedDict and a defaultdict keep their class. A defaultdict loses a factory that is not a class like
+`list`, and the host warns.
+"""
 
 import functools
 import inspect

@@ -1,4 +1,7 @@
-"""The answers of a person to the interrupts of a graph."""
+"""The answers of a person to the interrupts of a graph.
+
+If an older interrupt gets a payload that is no clear yes or no, the run fails only if it brings nothing else.
+"""
 
 import json
 from typing import Any

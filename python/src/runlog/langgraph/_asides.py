@@ -1,6 +1,8 @@
 """The texts of models that their nodes have put into no message, such as the verdict of a guard.
 
 Such a text stays only if the graph finishes without another answer, because it can then be the graph's result.
+
+It also stays if its node returns nothing, or if the run ends without a host. A stopped node keeps its newest text.
 """
 
 from collections import defaultdict

@@ -2,6 +2,10 @@
 
 With the same answers, the graph continues where that run has stopped. With other answers, it goes back to the question.
 What tools have done since then cannot be taken back. The state keeps it as `effects` until the model has been told.
+
+A tool that has called `interrupt()` runs again after a denial. A denial is a cancelled answer, `"reject"`, `{"type":
+"reject"}`, or an `approved` that is `false`, `null`, `0` or `""`. For a tool that is not in `no_repeat`, `false`,
+`"no"` and `{"approved": "false"}` count, too.
 """
 
 from collections.abc import Iterator

@@ -3,6 +3,16 @@
 A ToolNode does not tell its wrapper which tools it has, and its synchronous `invoke` does not call an async wrapper.
 LangGraph has no hook for either. So this module extends the constructor of ToolNode. It changes only nodes that have
 `durable_tools`, and they behave as before outside a run.
+
+Parallel calls raise their interrupts together, with these limits:
+
+- An unhandled exception of one call fails the run.
+- A call that has not begun may run or ask only in the next run. This happens if your own wrapper waits or asks before
+  `durable_tools`, with `batch`, and in a synchronous subclass of `ToolNode`.
+- In an async `ToolNode`, a `Command.PARENT` from a tool's inner graph drops the interrupts of the other calls.
+- If your node awaits a `ToolNode` with `handle_tool_errors=True`, the node gets the interrupt as an error result. The
+  run pauses when the node returns.
+- If a host dies in a tool of `no_repeat` before its interrupt is stored, the call ends as interrupted.
 """
 
 import functools
