@@ -66,6 +66,10 @@ func (c *OwnedSubscribe) Kind() Kind {
 	return KindOwnedSubscribe
 }
 
+// encode writes one of these kinds:
+//
+//   - CreateKey: id; name; grants; creator; public half, 32 bytes; expires at flag [varint]
+//   - CreateFixingKey, CreateJobKey: as CreateKey, if a grant has runs, or a priority in them
 func (c *CreateKey) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = encoding.AppendBytes(dst, c.Name)
@@ -82,6 +86,7 @@ func decodeCreateKey(w *wire) Command {
 	return c
 }
 
+// encode writes: id; new public half, 32 bytes; old half valid until varint, 0: invalid at once.
 func (c RotateKey) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = append(dst, c.Public[:]...)
@@ -101,6 +106,10 @@ func decodeRevokeKey(w *wire) Command        { return RevokeKey{KeyID(w.Text())}
 func (ForgetKeys) encode(dst []byte) []byte { return dst }
 func decodeForgetKeys(*wire) Command        { return ForgetKeys{} }
 
+// encode writes one of these kinds:
+//
+//   - OwnedSubscribe: key, then as Subscribe
+//   - OwnedSubscribeReady: as OwnedSubscribe, with that configuration
 func (c *OwnedSubscribe) encode(dst []byte) []byte {
 	return c.Subscribe.encode(encoding.AppendBytes(dst, c.Owner))
 }

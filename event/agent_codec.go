@@ -2,6 +2,8 @@ package event
 
 import "github.com/runlog/runlog/event/encoding"
 
+// encode writes: agent; paused flag [flag]; concurrency flag [uvarint]; keepWaiting flag [flag]. A field without a value
+// stays as it is.
 func (c SetAgent) encode(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(string(c.Agent))
@@ -31,5 +33,6 @@ func decodeSetAgent(w *wire) Command {
 	return c
 }
 
+// encode writes: paused flag.
 func (c PauseAgents) encode(dst []byte) []byte { return encoding.AppendFlag(dst, c.Paused) }
 func decodePauseAgents(w *wire) Command        { return PauseAgents{Paused: w.Flag()} }

@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// encode writes: enabled flag [flag]; keep-local in ms flag [varint], −1: for ever; take over flag. A field without a value
+// stays as it is.
 func (c SetArchive) encode(dst []byte) []byte {
 	if dst = encoding.AppendFlag(dst, c.Enabled != nil); c.Enabled != nil {
 		dst = encoding.AppendFlag(dst, *c.Enabled)
@@ -22,6 +24,7 @@ func decodeSetArchive(w *wire) Command {
 	return c
 }
 
+// encode writes: new owner token; token found in the archive.
 func (c ClaimArchive) encode(dst []byte) []byte {
 	return encoding.AppendBytes(encoding.AppendBytes(dst, c.Token), c.Found)
 }
@@ -36,6 +39,8 @@ func (w *wire) packID() PackID {
 	return PackID{Cluster: w.Text(), Term: w.Uvarint(), Number: w.Uvarint()}
 }
 
+// encode writes: pack id; size uvarint; SHA-256, 32 bytes; latest end of its runs varint; count uvarint; per run: sid, 16
+// bytes, then as a pointer from the chain on.
 func (c *ArchiveRuns) encode(dst []byte) []byte {
 	e := encoding.Writer{B: appendPackID(dst, c.Pack)}
 	e.Uvarint(c.Size)
@@ -76,6 +81,7 @@ func decodeArchiveRuns(w *wire) Command {
 	return c
 }
 
+// encode writes: count uvarint; pack ids; log index up to which deletions have reached the archive uvarint.
 func (c *ForgetPacks) encode(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(c.Packs)))
 	for _, id := range c.Packs {

@@ -8,6 +8,7 @@ type CancelWithQuestions CancelRun
 // Kind implements [Command].
 func (CancelWithQuestions) Kind() Kind { return KindCancelWithQuestions }
 
+// encode writes: as CancelRun.
 func (c CancelWithQuestions) encode(dst []byte) []byte { return CancelRun(c).encode(dst) }
 
 func decodeCancelWithQuestions(w *wire) Command {

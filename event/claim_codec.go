@@ -7,6 +7,8 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// encode writes: holder; agent; leaseMs varint; takeoverMs varint; maxTakeovers varint; idempotency key; count uvarint; per
+// run: run, epoch uvarint, runs that died with it and were as suspect uvarint.
 func (c *ClaimRuns) encode(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(string(c.Holder))
@@ -32,6 +34,8 @@ func decodeClaimRuns(w *wire) Command {
 	return c
 }
 
+// encode writes: holder; agent; leaseMs varint; takeoverMs varint; idempotency key; count uvarint; per run: run, position
+// of its creation in the entry uvarint.
 func (c *ClaimNewRuns) encode(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(string(c.Holder))

@@ -38,5 +38,6 @@ type SetClock struct{ AheadMs int64 }
 // Kind returns the command's number.
 func (SetClock) Kind() Kind { return KindSetClock }
 
+// encode writes: ms by which the log time is ahead of the time of day varint.
 func (c SetClock) encode(dst []byte) []byte { return binary.AppendVarint(dst, c.AheadMs) }
 func decodeSetClock(w *wire) Command        { return SetClock{AheadMs: w.Varint()} }

@@ -84,6 +84,11 @@ func (w *wire) producer() *Producer {
 	return &Producer{ID: ProducerID(w.Text()), Epoch: w.Uvarint(), Seq: w.Uvarint()}
 }
 
+// encode writes one of these kinds:
+//
+//   - Append: run; epoch flag [uvarint]; expected offset flag [uvarint]; producer flag [id, epoch uvarint, seq uvarint,
+//     body hash u64]; count uvarint; events
+//   - SignedAppend: as Append; sender
 func (a *Append) encode(dst []byte) []byte {
 	dst = appendBatch(dst, &a.Batch)
 	if a.Sender != nil {
@@ -123,6 +128,18 @@ func decodeAppend(w *wire) Command {
 	return a
 }
 
+// encode writes one of these kinds:
+//
+//   - CreateRun: run; thread; parent; grammar; RUN_STARTED flag [event]; holder; leaseMs varint; takeoverMs flag [varint];
+//     reject busy flag; metadata bytes; idempotency key
+//   - CreateRetainedRun: as CreateRun, then retainMs varint, −1: for ever
+//   - CreateWaitingRun: as CreateRun; retainMs flag [varint]; agent; enqueue flag; interrupt flag; startAt varint; limit:
+//     key, max varint; caller; its epoch uvarint
+//   - CreateSignedRun: as CreateWaitingRun; sender; retries its parent flag; the holder knows retries flag
+//   - CreateEndingRun: as CreateSignedRun; the caller's clock varint; timeoutMs varint; deferred on statuses; force flag;
+//     count uvarint; per copy of a deferred child: run, event, agent, key and max varint of its limit, timeoutMs varint,
+//     statuses. The copies get the positions after the entry's commands
+//   - CreateJobRun: as CreateEndingRun; keepWaiting flag; priority; scheduledAt varint
 func (c CreateRun) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Run)
 	dst = encoding.AppendBytes(dst, c.Thread)
@@ -160,6 +177,11 @@ func (c *CreateRun) appendSigned(dst []byte) []byte {
 	return encoding.AppendFlag(encoding.AppendFlag(appendSender(c.appendWaiting(dst), c.Sender), c.Retry), c.KnowsRetries)
 }
 
+// encode writes one of these kinds:
+//
+//   - PatchRun: run; epoch flag [uvarint]; patch bytes
+//   - PatchRetainedRun: as PatchRun, but the patch may be empty; then retainMs flag [varint]. Without a value, the
+//     cluster's retention counts
 func (c PatchRun) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Run)
 	dst = appendOptional(dst, (*uint64)(c.Epoch))
@@ -185,6 +207,7 @@ func decodePatchRetainedRun(w *wire) Command {
 func (c DeleteRun) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
 func decodeDeleteRun(w *wire) Command        { return DeleteRun{Run: RunID(w.Text())} }
 
+// encode writes: term uvarint; cluster id.
 func (c LeaderStart) encode(dst []byte) []byte {
 	return encoding.AppendBytes(binary.AppendUvarint(dst, c.Term), c.ClusterID)
 }

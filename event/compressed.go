@@ -69,6 +69,8 @@ func (c *CompressedAppend) saved() (bytes int64) {
 	return bytes
 }
 
+// encode writes: bytes that compression has saved varint; as Append, with a zstd frame in the place of the JSON of each
+// compressed event; sender; for each event the size of its JSON uvarint, 0 if it is not compressed.
 func (c *CompressedAppend) encode(dst []byte) []byte {
 	dst = binary.AppendVarint(dst, c.saved()) // first, so that Size decodes nothing else
 	dst = appendSender(appendBatch(dst, &c.batch), c.batch.Sender)

@@ -60,6 +60,11 @@ func (c *Conditional) Kind() Kind {
 	return KindConditional
 }
 
+// encode writes one of these kinds:
+//
+//   - Conditional: run; stream; flag [tail uvarint]; must exist flag; count uvarint, and per version: generation, tail
+//     uvarint, closed flag; the whole other command, as a str
+//   - Excluding: a Conditional; count and versions of If-None-Match, none for *
 func (c *Conditional) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(encoding.AppendBytes(dst, c.If.Run), c.If.Stream)
 	dst = encoding.AppendFlag(appendOptional(dst, (*uint64)(c.If.Tail)), c.If.Exists)

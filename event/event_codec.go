@@ -7,7 +7,7 @@ import (
 )
 
 // An event in a command consists of its type (uint8), a mask of the fields that follow (uvarint), these fields in the
-// order of their bits, and the raw JSON (uvarint length, bytes).
+// order of their bits, and the raw JSON (uvarint length, bytes). The fields are strings, except where noted.
 const (
 	bitID = 1 << iota
 	bitMessageID
@@ -15,12 +15,12 @@ const (
 	bitRunID
 	bitThreadID
 	bitParentRunID
-	bitOutcome
-	bitNamed
-	bitFlaw
-	bitDialogue
-	bitReview
-	bitCallsReview
+	bitOutcome     // u8: 1 interrupt, 2 cancelled
+	bitNamed       // no field: a chunk has a name
+	bitFlaw        // the first error by AG-UI's schemas
+	bitDialogue    // a count and the ids of interrupts, then a count and the decisions (id, u8: 1 if cancelled)
+	bitReview      // uvarint
+	bitCallsReview // uvarint
 )
 
 func appendEventBytes(dst []byte, e *Event) []byte {

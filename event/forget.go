@@ -36,6 +36,7 @@ func (ForgetPlaces) Kind() Kind { return KindForgetPlaces }
 func (c ForgetRun) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.Run) }
 func decodeForgetRun(w *wire) Command        { return ForgetRun{Run: RunID(w.Text())} }
 
+// encode writes: fp of the thread.
 func (c ForgetPlaces) encode(dst []byte) []byte { return append(dst, c.Thread[:]...) }
 
 func decodeForgetPlaces(w *wire) Command {

@@ -96,6 +96,7 @@ func (GiveBack) Kind() Kind { return KindGiveBack }
 // Kind returns the command's number.
 func (FailGivenBack) Kind() Kind { return KindFailGivenBack }
 
+// encode writes: run; epoch uvarint; instance, as 8 bytes of its SHA-256; message.
 func (c GiveBack) encode(dst []byte) []byte {
 	dst = binary.AppendUvarint(encoding.AppendBytes(dst, c.Run), uint64(c.Epoch))
 	return encoding.AppendBytes(append(dst, c.Instance[:]...), c.Message)
@@ -108,5 +109,6 @@ func decodeGiveBack(w *wire) Command {
 	return c
 }
 
+// encode writes: as ExpireRun.
 func (c FailGivenBack) encode(dst []byte) []byte { return ExpireRun(c).encode(dst) }
 func decodeFailGivenBack(w *wire) Command        { return FailGivenBack(decodeExpireRun(w).(ExpireRun)) }

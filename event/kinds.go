@@ -3,7 +3,7 @@ package event
 import "fmt"
 
 // Kind is the number of a command type in the Raft log. The numbers must stay stable. A node stops if it finds a kind
-// that it does not know.
+// that it does not know. docs/internals/storage.md explains the notation in the comments of the encoders.
 type Kind uint8
 
 // The command kinds. Each has a row in the table below.

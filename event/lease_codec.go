@@ -6,6 +6,11 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// encode writes one of these kinds:
+//
+//   - AcquireLease: run; holder; leaseMs varint; if epoch flag [uvarint]; steal flag; idempotency key
+//   - AcquireNamedLease: as AcquireLease; agent
+//   - AcquireAnyLease: as AcquireNamedLease. The holder knows retries
 func (c AcquireLease) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Run)
 	dst = encoding.AppendBytes(dst, c.Holder)
@@ -26,6 +31,7 @@ func decodeAcquireLease(w *wire) Command {
 	return c
 }
 
+// encode writes: run; epoch uvarint; leaseMs uvarint, 0: unchanged.
 func (c ReviveLease) encode(dst []byte) []byte {
 	return appendVerdict(dst, c.Run, c.Epoch, uint64(c.LeaseMs))
 }
@@ -34,6 +40,7 @@ func decodeReviveLease(w *wire) Command {
 	return ReviveLease{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), LeaseMs: int64(w.Uvarint())}
 }
 
+// encode writes: run; epoch uvarint; takeoverMs flag [varint].
 func (c ReleaseLease) encode(dst []byte) []byte {
 	dst = appendVerdict(dst, c.Run, c.Epoch)
 	dst = appendOptionalMs(dst, c.TakeoverMs)
@@ -44,6 +51,7 @@ func decodeReleaseLease(w *wire) Command {
 	return ReleaseLease{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), TakeoverMs: w.optionalMs()}
 }
 
+// encode writes: run; epoch uvarint; tail uvarint.
 func (c LapseLease) encode(dst []byte) []byte {
 	return appendVerdict(dst, c.Run, c.Epoch, uint64(c.Tail))
 }
@@ -52,6 +60,7 @@ func decodeLapseLease(w *wire) Command {
 	return LapseLease{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Tail: Offset(w.Uvarint())}
 }
 
+// encode writes: run; epoch uvarint; tail uvarint; most bytes uvarint.
 func (c ExpireRun) encode(dst []byte) []byte {
 	return appendVerdict(dst, c.Run, c.Epoch, uint64(c.Tail), c.MaxBytes)
 }
@@ -60,6 +69,7 @@ func decodeExpireRun(w *wire) Command {
 	return ExpireRun{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Tail: Offset(w.Uvarint()), MaxBytes: w.Uvarint()}
 }
 
+// encode writes: run; reason; withinMs varint.
 func (c CancelRun) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Run)
 	dst = encoding.AppendBytes(dst, c.Reason)
@@ -71,6 +81,7 @@ func decodeCancelRun(w *wire) Command {
 	return CancelRun{Run: RunID(w.Text()), Reason: w.Text(), WithinMs: w.Varint()}
 }
 
+// encode writes: run; epoch uvarint; tail uvarint; most bytes uvarint.
 func (c EnforceCancel) encode(dst []byte) []byte {
 	return appendVerdict(dst, c.Run, c.Epoch, uint64(c.Tail), c.MaxBytes)
 }
@@ -79,6 +90,7 @@ func decodeEnforceCancel(w *wire) Command {
 	return EnforceCancel{Run: RunID(w.Text()), Epoch: Epoch(w.Uvarint()), Tail: Offset(w.Uvarint()), MaxBytes: w.Uvarint()}
 }
 
+// encode writes: name; holder; leaseMs varint; idempotency key.
 func (c AcquireLock) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Name)
 	dst = encoding.AppendBytes(dst, c.Holder)
@@ -93,6 +105,7 @@ func decodeAcquireLock(w *wire) Command {
 	return c
 }
 
+// encode writes: name; epoch uvarint.
 func (c ReleaseLock) encode(dst []byte) []byte {
 	return appendVerdict(dst, c.Name, c.Epoch)
 }
@@ -101,6 +114,7 @@ func decodeReleaseLock(w *wire) Command {
 	return ReleaseLock{Name: LockName(w.Text()), Epoch: Epoch(w.Uvarint())}
 }
 
+// encode writes: name; epoch uvarint.
 func (c LapseLock) encode(dst []byte) []byte {
 	return appendVerdict(dst, c.Name, c.Epoch)
 }

@@ -57,6 +57,10 @@ func (c SetRetention) Kind() Kind {
 // Kind returns the command's number.
 func (PurgeRun) Kind() Kind { return KindPurgeRun }
 
+// encode writes one of these kinds:
+//
+//   - SetRetention: maximum age in ms flag [varint]; maximum number of runs flag [varint]
+//   - SetForgetting: as SetRetention; ms after which ids are forgotten varint
 func (c SetRetention) encode(dst []byte) []byte {
 	dst = appendOptionalMs(appendOptionalMs(dst, c.MaxAgeMs), c.MaxRuns)
 	if c.ForgetAfterMs != nil {
@@ -75,6 +79,7 @@ func decodeSetRetention(w *wire) Command {
 	return SetRetention{Retention{MaxAgeMs: w.optionalMs(), MaxRuns: w.optionalMs()}}
 }
 
+// encode writes: run; number of runs that ended later uvarint.
 func (c PurgeRun) encode(dst []byte) []byte {
 	return binary.AppendUvarint(encoding.AppendBytes(dst, c.Run), c.Newer)
 }

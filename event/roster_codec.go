@@ -6,6 +6,7 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// encode writes: id; data directory's id; HTTP address; to vote flag.
 func (c SetMember) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = encoding.AppendBytes(dst, c.DirID)
@@ -26,6 +27,10 @@ func decodeDropMember(w *wire) Command {
 	return DropMember{w.Text()}
 }
 
+// encode writes one of these kinds:
+//
+//   - RaiseLevel: level uvarint
+//   - RequireLevel: level uvarint
 func (c RaiseLevel) encode(dst []byte) []byte {
 	return binary.AppendUvarint(dst, uint64(c.Level))
 }
@@ -34,6 +39,7 @@ func decodeRaiseLevel(w *wire) Command {
 	return RaiseLevel{Level(w.Uvarint())}
 }
 
+// encode writes: new cluster id.
 func (c Refound) encode(dst []byte) []byte {
 	return encoding.AppendBytes(dst, c.ClusterID)
 }

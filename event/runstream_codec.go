@@ -6,6 +6,11 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// encode writes one of these kinds:
+//
+//   - OpenRunStream: run; epoch flag [uvarint]; holder; leaseMs varint; takeoverMs flag [varint]; options u8 (1 closed, 2
+//     records, 4 a thread follows); [thread]; run messages; idempotency key
+//   - OpenSignedRunStream: as OpenRunStream; sender
 func (c *OpenRunStream) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Run)
 	dst = appendOptional(dst, (*uint64)(c.Epoch))
@@ -39,6 +44,8 @@ func decodeOpenRunStream(w *wire) Command {
 	return c
 }
 
+// encode writes: run; epoch flag [uvarint]; holder; leaseMs varint; run messages; close flag; Stream-Seq; producer flag
+// [id, epoch uvarint, seq uvarint].
 func (c *AppendRunStream) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Run)
 	dst = appendOptional(dst, (*uint64)(c.Epoch))

@@ -26,6 +26,11 @@ func ReadSchedulePlan(r *encoding.Reader) SchedulePlan {
 	}
 }
 
+// encode writes one of these kinds:
+//
+//   - PutSchedule: id; plan; key; revocable flag; paused flag [flag]. A plan is cron, zone, input, agent, key and max
+//     varint of its limit, priority, timeoutMs varint, and metadata
+//   - PutRetainedSchedule: as PutSchedule; retainMs varint
 func (c *PutSchedule) encode(dst []byte) []byte {
 	w := encoding.Writer{B: c.Plan.Append(encoding.AppendBytes(dst, c.ID))}
 	w.Text(string(c.Owner.Key))
@@ -56,6 +61,7 @@ func decodePutSchedule(w *wire) Command {
 func (c DeleteSchedule) encode(dst []byte) []byte { return encoding.AppendBytes(dst, c.ID) }
 func decodeDeleteSchedule(w *wire) Command        { return DeleteSchedule{ID: ScheduleID(w.Text())} }
 
+// encode writes: id; index of its last change uvarint; next time varint; flag [as CreateJobRun].
 func (c *FireSchedule) encode(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(string(c.ID))

@@ -6,6 +6,9 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// encode writes: name; content type; TTL in seconds flag [varint]; expires at flag [varint]; closed flag; fork flag
+// [source; of a run flag; generation; at flag [uvarint]; requested flag [uvarint]; sub uvarint]; messages: count uvarint,
+// bytes each; idempotency key.
 func (c *CreateStream) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Name)
 	dst = encoding.AppendBytes(dst, c.ContentType)
@@ -27,6 +30,7 @@ func decodeCreateStream(w *wire) Command {
 	return c
 }
 
+// encode writes: name; content type; messages; close flag; Stream-Seq; producer flag [id, epoch uvarint, seq uvarint].
 func (c *AppendStream) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Name)
 	dst = encoding.AppendBytes(dst, c.ContentType)
@@ -52,6 +56,7 @@ func decodeDeleteStream(w *wire) Command {
 	return DeleteStream{Name: StreamName(w.Text())}
 }
 
+// encode writes: name; generation.
 func (c TouchStream) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Name)
 	dst = encoding.AppendBytes(dst, c.Generation)
@@ -62,6 +67,7 @@ func decodeTouchStream(w *wire) Command {
 	return TouchStream{Name: StreamName(w.Text()), Generation: Generation(w.Text())}
 }
 
+// encode writes: name; generation.
 func (c ExpireStream) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.Name)
 	dst = encoding.AppendBytes(dst, c.Generation)

@@ -6,6 +6,10 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
+// encode writes one of these kinds:
+//
+//   - Subscribe: id; configuration; base URL; signing keys, 64 bytes; idempotency key
+//   - SubscribeReady: as Subscribe. The configuration begins with "ready"; agent; prefix
 func (c *Subscribe) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = AppendSubscriptionConfig(dst, &c.Config)
@@ -32,6 +36,7 @@ func decodeUnsubscribe(w *wire) Command {
 	return Unsubscribe{ID: SubscriptionID(w.Text())}
 }
 
+// encode writes: id; names to add, names to remove: count uvarint, each.
 func (c *LinkStreams) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = appendNames(dst, c.Add)
@@ -43,6 +48,7 @@ func decodeLinkStreams(w *wire) Command {
 	return &LinkStreams{ID: SubscriptionID(w.Text()), Add: w.names(), Remove: w.names()}
 }
 
+// encode writes: id; worker.
 func (c ClaimWake) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = encoding.AppendBytes(dst, c.Worker)
@@ -53,6 +59,7 @@ func decodeClaimWake(w *wire) Command {
 	return ClaimWake{ID: SubscriptionID(w.Text()), Worker: w.Text()}
 }
 
+// encode writes: id; generation uvarint; wake; acknowledgements: count uvarint, stream and offset uvarint each; done flag.
 func (c *AckWake) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = binary.AppendUvarint(dst, c.Generation)
@@ -75,6 +82,7 @@ func decodeAckWake(w *wire) Command {
 	return c
 }
 
+// encode writes: id; generation uvarint.
 func (c LapseWake) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = binary.AppendUvarint(dst, c.Generation)
@@ -85,6 +93,7 @@ func decodeLapseWake(w *wire) Command {
 	return LapseWake{ID: SubscriptionID(w.Text()), Generation: w.Uvarint()}
 }
 
+// encode writes: id; failing flag.
 func (c NoteWebhook) encode(dst []byte) []byte {
 	dst = encoding.AppendBytes(dst, c.ID)
 	dst = encoding.AppendFlag(dst, c.Failing)

@@ -11,6 +11,7 @@ type PatchThread struct {
 // Kind returns the command's number.
 func (PatchThread) Kind() Kind { return KindPatchThread }
 
+// encode writes: thread; patch bytes.
 func (c PatchThread) encode(dst []byte) []byte {
 	return encoding.AppendBytes(encoding.AppendBytes(dst, c.Thread), c.Patch)
 }

@@ -2,6 +2,8 @@ package event
 
 import "github.com/runlog/runlog/event/encoding"
 
+// encode writes: run; epoch uvarint; until varint; message flag; count uvarint; per call: 8 bytes of the SHA-256 of its
+// key.
 func (c *ReleaseToWait) encode(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(string(c.Run))
@@ -25,6 +27,7 @@ func decodeReleaseToWait(w *wire) Command {
 	return c
 }
 
+// encode writes: run; epoch uvarint; yield flag.
 func (c SetPlace) encode(dst []byte) []byte {
 	w := encoding.Writer{B: dst}
 	w.Text(string(c.Run))

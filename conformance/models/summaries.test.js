@@ -1,5 +1,15 @@
 // A summary never makes a chat worse. Each drawn chat is played with and without `summarize`. CHATS=20 plays so many seeds with
 // each theme and agent, from the seed FIRST on.
+//
+// A drawn chat has PDFs, photos, voice, screenshots, reasoning, built-in tools and long loops in real sizes. It runs with
+// and without `summarize`, in each format of `historyFor` and with the AI SDK. The scripted models count tokens and bytes
+// themselves, and reject missing reasoning and invalid signatures. `aboveChars` is half of their context, and these laws
+// hold:
+//
+//   - A turn that succeeds without the option also succeeds with it.
+//   - Below a tenth of the model's limits, both chats send the same requests, unless the agent transforms its prompt. That
+//     includes leaving out reasoning: a summary counts all of it, because the node cannot know what the agent will send.
+//   - If each turn is below a quarter of these limits, the chat never stops.
 import assert from "node:assert/strict";
 import process from "node:process";
 import { it } from "node:test";

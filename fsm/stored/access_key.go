@@ -21,6 +21,20 @@ const (
 func AccessKeyKey(id event.KeyID) []byte { return append([]byte{keyAccessKey}, id...) }
 
 // EncodeAccessKey returns the stored form. The id is in the key.
+//
+// Layout:
+//
+//   - version: u8: 1. It is 2 if a grant has runs, and 3 if they have a priority
+//   - name: str
+//   - grants: bytes. Count uvarint, then for each grant: verbs u8 (bits in the order read, write, create, delete, keys,
+//     observe, backup, operate); object u8 (0 none, 1 prefix, 2 thread, 3 run, 4 stream); the object's id str; epoch
+//     uvarint, 0: none. With bit 7 of the object, runs follows: agent flag, str; onBusy str; limit flag, key str, max
+//     uvarint; metadata bytes; with bit 6, priority str
+//   - creator: str: the id of the key that created it. Empty: a root key
+//   - created: varint
+//   - expires: flag, varint
+//   - public halves: count uvarint, then for each, the current one first: Ed25519 public key, 32 bytes; valid until varint,
+//     0: current
 func EncodeAccessKey(k *event.Key) []byte {
 	var e Encoder
 	switch event.LevelOfGrants(k.Grants) {

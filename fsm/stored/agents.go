@@ -22,6 +22,9 @@ func (o *Overlay) SetAgents(a *event.Agents, size int) {
 }
 
 // EncodeAgents returns the stored form.
+//
+// Layout: version u8, 1; all are paused flag; count uvarint; per agent, sorted: name str; paused flag; concurrency uvarint;
+// keepWaiting flag.
 func EncodeAgents(a *event.Agents) []byte {
 	var e Encoder
 	e.Byte(agentsVersion)

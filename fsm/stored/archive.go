@@ -123,6 +123,18 @@ func (a *Archive) counts() []*uint64 {
 }
 
 // Encode returns the stored form.
+//
+// Layout:
+//
+//   - version: u8: 1
+//   - enabled, keep-local in ms, take over: flag, varint, flag
+//   - log index of the last SetArchive: uvarint
+//   - was ever enabled: flag. Before that, deletions and patches change none of the archive's keys
+//   - archived runs; deleted ones that forks read: uvarint each
+//   - packs with runs; their bytes; inherited ones among them; packs without runs: uvarint each
+//   - owner tokens, at most 16: count uvarint, then str each
+//   - deletions that the archive may still contain, at most 48 groups of one hour: count uvarint, then per group: first and
+//     last time, varint each; last log index uvarint
 func (a *Archive) Encode() []byte {
 	var e Encoder
 	e.Byte(archiveVersion)

@@ -16,6 +16,10 @@ import (
 // divided into parts, because a transcript can be larger than a transaction. Part 0 is written last and contains the
 // number of parts. A checkpoint that cannot be read is ignored: the projection is computed from the events again.
 //
+// Layout: zstd, in parts of 256 KiB, each with the number of parts (u16) in front. The kinds are 1 transcript, 2 tools, 3 state,
+// 4 outline, 100 the run. The key of a checkpoint over several runs has the sid of the last run, and a lineage: the first
+// 8 bytes of SHA-256 over the sids before it.
+//
 // The node writes a checkpoint after each Config.CheckpointBytes of records. If the projection's state is larger than
 // that, it waits for as many bytes of records as the state has. So the checkpoints of a run take about as much space as
 // its records.

@@ -7,5 +7,5 @@
 //   - A [Store] is the database. resident.go reads what the state machine keeps in memory, and proves that it is complete.
 //   - export.go, import.go, backup.go, verify.go and digest.go read or write a whole state.
 //
-// docs/internals/storage.md describes every format. Stored numbers stay stable.
+// docs/internals/storage.md explains the notation of the layouts. Stored numbers stay stable.
 package stored

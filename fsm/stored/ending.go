@@ -11,6 +11,12 @@ func hasEnding(d *event.Dispatch) bool {
 	return d != nil && (d.Ending != event.Ending{} || d.Await.Caller)
 }
 
+// encodeEnding writes a part of the head.
+//
+// Layout: ms and end of its own timeout and of its call's, varint each; stopped by u8 (0 nothing, 1 caller, 2 timeout, 3
+// expiry); first run of its answers and retries str; it is a child with pending questions flag; their first expiry varint;
+// deferred on statuses; waits for its caller flag; the caller's status u8; deferred children that its failure or cancel has
+// started uvarint; forced flag.
 func encodeEnding(e *Encoder, d *event.Dispatch) {
 	for _, t := range [...]event.Timeout{d.Timeout, d.CallTimeout} {
 		e.Varint(t.Ms)

@@ -46,6 +46,14 @@ const (
 var interruptStatuses = []event.InterruptStatus{event.InterruptPending, event.InterruptResolved, event.InterruptCancelled}
 
 // Encode returns the stored form.
+//
+// Layout: version u8, 1, or 2 and expires at varint, needs write flag, or 3, which is 2 for an answer that stays after a
+// cleanup or a cancel with questions, or 4, which is 2 and stays flag, for a question that expects an approval, or 5, which
+// is 4 and expects an approval flag, the id of its call str, the newest approval names the run that asked flag, the sid of
+// that approval's run, the highest sid that has asked with this id before; id str; run that asked str; its sid, 16 bytes;
+// offset of its RUN_FINISHED uvarint; position in its list uvarint; status u8 (0 pending, 1 resolved, 2 cancelled); run
+// that answered str; its sid, 16 bytes, zeros while pending or if the cluster has cancelled it; offset of its RUN_STARTED
+// uvarint. The texts of question and answer are only in these two events.
 func (i *Interrupt) Encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(i.ID)+len(i.Asked)+len(i.Answerer))}}
 	version := byte(interruptVersion)

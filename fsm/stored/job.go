@@ -34,6 +34,10 @@ func jobBits(d *event.Dispatch) (bits uint64) {
 	return bits
 }
 
+// encodeJob writes a part of the head.
+//
+// Layout: bits uvarint (keepWaiting, has a priority, is scheduled, was given back); [priority u8 (0 low, 1 normal, 2
+// high)]; [scheduledAt varint]; [instances bytes; epoch uvarint; message str; since varint; failed flag].
 func encodeJob(e *Encoder, d *event.Dispatch) {
 	bits := jobBits(d)
 	e.Uvarint(bits)

@@ -19,6 +19,9 @@ func (l *Lock) free() bool { return l.Epoch == 0 }
 const lockVersion = 1
 
 // Encode returns the stored form.
+//
+// Layout: version u8, 1; epoch uvarint, 0 while free; holder str; leaseMs varint; idempotency key of the acquisition, 16
+// bytes.
 func (l *Lock) Encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64)}}
 	e.Byte(lockVersion)

@@ -47,6 +47,30 @@ const (
 var MetaKey = []byte{keyMeta}
 
 // Encode returns the stored form.
+//
+// Meta is in the last transaction of each flush:
+//
+//   - version (u8): 3, 4 with retention, 5 while the log time is ahead, or 6 once the cluster was told to forget
+//   - index, term (uvarint each): of the last applied entry
+//   - time (varint): log time
+//   - state hash (u64): rolling hash of everything applied
+//   - leader term (uvarint): term of the last LeaderStart
+//   - cluster id: str
+//   - names (uvarint): number of run ids in use, also by deleted runs
+//   - name sum (16 bytes): XOR of their fingerprints
+//   - runs (uvarint): number of heads that are not deleted
+//   - lock epoch (uvarint): the last epoch that any lock got
+//   - streams (uvarint, 16 bytes): number of plain streams' names, and XOR of their fingerprints
+//   - uptime (varint): ms during which the cluster had a leader
+//   - threads (uvarint): number of threads that have or had a run, and are not forgotten
+//   - thread sum (16 bytes): XOR of their fingerprints
+//   - changes (uvarint, uvarint, u64): the stream of changes: first offset kept, tail, chain
+//   - its hours (count uvarint, then per hour varint, uvarint): log time in hours; offset of the first change in that hour
+//   - retention (flag, varint; flag, varint; uvarint; flag): from version 4: maximum age in ms; maximum number of ended
+//     runs; number of ended runs with their own retention time; suspended
+//   - ahead (varint): from version 5: see SetClock
+//   - forgetting (flag, varint; varint; uvarint; varint): from version 6: ms after which ids are forgotten; when that was
+//     switched on; the cycle; when it began
 func (m *Meta) Encode() []byte {
 	var e Encoder
 	version := byte(MetaVersion)

@@ -49,6 +49,10 @@ type NameEntry struct {
 // Gone returns the refusal for requests to a deleted run. It says whether retention deleted the run.
 func (n NameEntry) Gone() event.Refusal { return &event.RunDeleted{Purged: n.Purged} }
 
+// encodeName returns the stored form.
+//
+// Layout: sid, 16 bytes; u8: 0 in use, 1 deleted, 2 purged by retention; the time of the deletion varint, only if the
+// cluster was forgetting ids then. The run's place in its thread is then: purged flag; tail and that time, u64 each.
 func encodeName(n NameEntry) []byte {
 	var e Encoder
 	e.Raw(n.SID[:])

@@ -41,6 +41,9 @@ func parsePackKey(b []byte) event.PackID {
 func PackKey(id event.PackID) []byte { return packKey([]byte{keyPack}, id) }
 
 // Encode returns the stored form.
+//
+// Layout: version u8, 1; size uvarint; SHA-256, 32 bytes; latest end of its runs varint; number of pointers to it uvarint;
+// since when it must be rewritten varint, 0: it need not; log index at which its last run left it uvarint, 0: it has runs.
 func (p *Pack) Encode() []byte {
 	var e Encoder
 	e.Byte(packVersion)

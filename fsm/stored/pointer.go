@@ -32,6 +32,9 @@ func (p *Pointer) Tail() (tail event.Offset) {
 }
 
 // Encode returns the stored form.
+//
+// Layout: version u8, 1; pack id; the run is deleted and forks read it flag; the run's chain u64; position of its first
+// block uvarint; count uvarint; per block: records uvarint, bytes uvarint, xxHash64 u64; summary for lists bytes.
 func (p *Pointer) Encode() []byte {
 	var e Encoder
 	e.Byte(pointerVersion)

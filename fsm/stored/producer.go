@@ -60,6 +60,10 @@ func (p *Producer) Lookup(seq uint64) (Remembered, bool) {
 	return Remembered{}, false
 }
 
+// encode returns the stored form.
+//
+// Layout: id str; forgotten flag; epoch uvarint; last sequence number uvarint; time of the last append varint; count
+// uvarint, at most 32; per remembered append, oldest first: first offset uvarint; number of events uvarint; body hash u64.
 func (p *Producer) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+16*len(p.recent))}}
 	e.Text(string(p.ID))

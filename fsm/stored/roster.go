@@ -22,6 +22,12 @@ const (
 var rosterKey = []byte{keyRoster}
 
 // EncodeRoster returns the stored form.
+//
+// Layout: version u8, 1, 2 after a restore, 3 after a restore at level 13, 4 after an upgrade to level 13, or 5 after one
+// to level 14; from version 2: the next leader begins an era flag, count uvarint, and per era its number and its first
+// index, uvarint each, and from version 3 its time varint; from version 4: the time of the upgrade to level 13 varint; in
+// version 5: that to level 14 varint; level uvarint, 0 means 1; count uvarint; per member: id, directory's id, HTTP
+// address, str each; to vote flag.
 func EncodeRoster(r *event.Roster) []byte {
 	var e Encoder
 	version := versionOfRoster(r)

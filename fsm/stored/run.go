@@ -105,6 +105,51 @@ var leaseStates = []event.LeaseState{"", event.LeaseStateHeld, event.LeaseStateL
 // IsDeleted tells what stands for a deleted run from a head.
 func IsDeleted(value []byte) bool { return len(value) == 1 && value[0] == headDeleted }
 
+// encode returns the stored form.
+//
+// Layout:
+//
+//   - version: u8: 3, 4 with retainMs, 5 with earlier holders, 6 with a dispatch, 7 with an origin, 8 with an ending, or 9
+//     with a job
+//   - run, thread, parent: str each
+//   - sid: 16 bytes
+//   - strict: flag
+//   - status: u8: 0 running, 1 completed, 2 waiting, 3 cancelled, 4 failed, 5 lost
+//   - started: flag: the run has an event
+//   - last span number: uvarint
+//   - open spans: count uvarint, then their numbers as differences, uvarint each
+//   - epoch: uvarint
+//   - holder: str
+//   - leaseMs: varint
+//   - lease: u8: 0 never leased, 1 held, 2 lapsed, 3 released
+//   - takeoverMs: flag, varint. Without a value, the cluster never ends the run
+//   - window after a release: flag, varint. Without a value, takeoverMs counts
+//   - cancel requested: flag
+//   - withinMs of the cancel: varint
+//   - tail: uvarint
+//   - chain: u64
+//   - bytes of encoded records: uvarint
+//   - terminal offset: uvarint
+//   - started, updated, ended: varint each, ms since 1970
+//   - ids used: count uvarint, XOR of their hashes 16 bytes
+//   - producers remembered: uvarint
+//   - idempotency key of the creation: 16 bytes
+//   - epoch that the creation granted: uvarint, 0: no lease
+//   - last acquisitions with a key, at most 8: count uvarint, then per acquisition: key 16 bytes, epoch uvarint
+//   - bytes of metadata: uvarint
+//   - ordinal: the run's number in its thread: uvarint
+//   - interrupts that the run answered: uvarint
+//   - framing: records, last record's number, last Stream-Seq: flag, uvarint, str
+//   - retainMs: how long the run is kept after its end, −1: for ever: varint, only in version 4. From version 5 on: flag
+//     [varint]
+//   - earlier holders, at most 8, oldest first: from version 5 on: uvarint, then for each: epoch uvarint; holder text
+//   - origin: in version 7, or after a flag from version 8 on: key and sub of its creator; the first run of its retries;
+//     key and sub of that run's creator: str each. Then flag: a dispatch follows
+//   - dispatch: in versions 6, 8 and 9, or after that flag: see [encodeDispatch]
+//   - ending: from version 8 on: see [encodeEnding]
+//   - job: only in version 9: see [encodeJob]
+//
+// The head lists the open spans. A span that is not in this list does not count, even if its key still exists.
 func (h *Head) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 256)}}
 	job := hasJob(h.Dispatch)
@@ -352,6 +397,10 @@ func (r *Run) View() *event.Run {
 	return v
 }
 
+// encodeSpan returns the stored form.
+//
+// Layout: kind u8 (1 text, 2 reasoning message, 3 reasoning, 4 tool call, 5 step, 6 subagent); chunked flag; ended flag;
+// answered flag; number uvarint; id str; lane str.
 func encodeSpan(s *event.Span) []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 16+len(s.ID)+len(s.Lane))}}
 	e.Byte(byte(s.Kind))

@@ -51,6 +51,10 @@ func ScheduleKeys(id event.ScheduleID) (settings, progress []byte) {
 }
 
 // EncodeSettings returns the stored form of all but the id and the progress.
+//
+// A schedule has two keys, each with version u8, 1. Settings: plan; key str; revocable flag; paused flag. Progress: next
+// time varint, 0 until the leader has computed it; when it was set varint; last run str; index of the last change uvarint.
+// In version 2, the settings end with retainMs varint, and the progress with the number of skipped times uvarint.
 func (s *Schedule) EncodeSettings() []byte {
 	var e Encoder
 	e.B = s.Append([]byte{scheduleVersion})

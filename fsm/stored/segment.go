@@ -21,6 +21,8 @@ import (
 //	size         uvarint  only in version 3: bytes of the records
 //	records               per record: epoch uvarint, time uvarint, length uvarint, raw JSON
 //	crc          uint32   CRC-32C of key and value (see seal)
+//
+// The chain is xxHash64 over the previous chain and the record. The changes of all runs have the sid zero.
 const (
 	segmentPlain      = 1
 	segmentCompressed = 2

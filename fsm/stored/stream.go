@@ -45,6 +45,22 @@ func (s *Stream) first() event.Offset {
 const streamVersion = 1
 
 // Encode returns the stored form.
+//
+// The chain of a fork begins with 0. Layout:
+//
+//   - version: u8: 1
+//   - name: str
+//   - sid: 16 bytes
+//   - content type: str
+//   - closed, gone: flag each. Gone: deleted, but forks still read it
+//   - last Stream-Seq: str
+//   - tail, chain, bytes, producers: uvarint, u64, uvarint, uvarint
+//   - TTL in seconds: flag, varint
+//   - expires at: flag, varint
+//   - touched: varint: the last read or write, in meta's uptime
+//   - idempotency key of its creation: 16 bytes
+//   - fork: flag; then source str; of a run flag; the source's sid, 16 bytes; at uvarint; requested flag, varint; sub
+//     uvarint
 func (s *Stream) Encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 160+len(s.Name))}}
 	e.Byte(streamVersion)

@@ -49,6 +49,18 @@ const (
 var Forgotten = []byte{0}
 
 // Encode returns the stored form.
+//
+// Layout:
+//
+//   - version: u8: 1. It is 2 if a key created the subscription; then the key's id str follows
+//   - sid: 16 bytes
+//   - configuration: bytes, as in Subscribe
+//   - base URL: str
+//   - created: varint
+//   - idempotency key of its creation: 16 bytes
+//   - generation, wake, trigger, holder: uvarint, str, str, str
+//   - deadline: varint: the end of the consumer's lease, in meta's uptime. 0: none
+//   - failing: flag
 func (s *Subscription) Encode() []byte {
 	var e Encoder
 	if s.Owner == "" {
@@ -102,6 +114,11 @@ func decodeSubscription(id event.SubscriptionID, b []byte) (*Subscription, error
 }
 
 // Encode returns the stored form.
+//
+// What a subscription has acknowledged of a stream: version u8, 1; it names this stream flag; offset uvarint. If the
+// stream's time was already over when the subscription named it, a second key has the same value. After a restart, the node
+// learns from this key that nothing of the stream is pending. That key has the sids of the stream and of the subscription.
+// Versions below level 12 skip it.
 func (l *Link) Encode() []byte {
 	var e Encoder
 	e.Byte(subscriptionVersion)

@@ -52,6 +52,12 @@ func (t *ThreadHead) version() byte {
 	return threadVersion
 }
 
+// encode returns the stored form.
+//
+// Layout: version u8, 1, or 2 and the metadata str, or 3, which is 2 with the first place that is not forgotten and the
+// cycle, uvarint each, or 4, which is 3 with the counts of approvals and of lists of calls, uvarint each; id str, empty if
+// the thread has no runs; number of the next run uvarint; number of runs uvarint; last activity varint; number of
+// interrupts uvarint; XOR of fp of their ids, 16 bytes. The last activity is the time of the last creation or end of a run.
 func (t *ThreadHead) encode() []byte {
 	e := Encoder{encoding.Writer{B: make([]byte, 0, 64+len(t.ID))}}
 	version := t.version()

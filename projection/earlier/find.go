@@ -7,6 +7,16 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// An earlier run counts if it has answered an interrupt and did not finish, and if this run answers that interrupt or has
+// it pending on its branch. The result has each tool that was begun after the question, for a call of an older run. A step
+// execute:CALL counts as that tool, but its value never becomes a result.
+//
+//   - With the same status and payload, a failure is left out if no step of its scope began after it. So the tool runs
+//     again with its old key.
+//   - With another answer, or none, a tool without an outcome gets an interrupted record. So it never runs after a "no".
+//   - The answers to the interrupts that name the call are compared, or else all answers. Steps outside tools need equal
+//     answers to all interrupts.
+
 // MaxBytes limits the JSON of the records and events in a result.
 const MaxBytes = 64 << 20
 

@@ -10,6 +10,26 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// A retry gets the records of the failed runs by these rules.
+//
+// A failure with the code result_not_stored stays, unless it has by or runId. The node leaves out each other failure,
+// cancel and interruption, unless a step of the same scope was called after it and has finished, or has a finished step
+// inside. Steps that were called after such a failure are optional: the agent need not call them. They count as attempts
+// and keep their results, but seen does not count these results.
+//
+// From level 10 on, the retry's metadata has byCause, and these rules apply, too:
+//
+//   - The failures in by are always left out. Without by, the node leaves out the last failure whose text the exception
+//     quotes. If there is none, it takes the last failure outside tools, unless the exception is a fault in the code. late
+//     steps keep no failure.
+//   - A step keeps its failure if it has lost a race against a wait that began with it, and the agent went on. Its child is
+//     not continued.
+//   - Waits that were open are left out, so they start again. A run that was only lost keeps them.
+//
+// metadata["runlog.retry"] of the new RUN_STARTED lists the messages and calls that the failed run left open, and
+// projections withdraw them. With from, it lists all that came after the first start of that step. If two of these calls
+// had the same id, calls has the id twice. Of the later records, only the begin records of functions stay, as optional.
+
 // Retried returns what a retry continues. chain has the failed runs before it, the first one first.
 //
 // If the result would be larger than [MaxBytes], the error is an *[event.TooLarge].

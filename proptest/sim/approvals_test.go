@@ -18,6 +18,8 @@ import (
 
 // TestSimulationOfApprovals lets customers ask for several refunds before staff decide. The agent repeats its ids, and pays what
 // the transcript says. Hosts and nodes have their usual faults.
+//
+// No approval may pay another amount than the listed one.
 func TestSimulationOfApprovals(t *testing.T) {
 	playAll(t, seeds(5, 1000), newSettingOfApprovals, situationsOfApprovals())
 }

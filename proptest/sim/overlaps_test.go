@@ -20,6 +20,8 @@ import (
 
 // TestSimulationOfOverlaps lets users write while earlier runs of their chat still work. All hosts write summaries. Hosts and
 // nodes have their usual faults.
+//
+// A summary may never cover an open run.
 func TestSimulationOfOverlaps(t *testing.T) {
 	playAll(t, seeds(3, 1000), newSettingOfOverlaps, []situation{{"a summary covers a payment", func(h *history) bool {
 		return slices.ContainsFunc(h.lines, func(l line) bool {

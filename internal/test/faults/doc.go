@@ -4,4 +4,14 @@
 // The test process runs in its own namespaces. There it can cut links and fill disks without an effect on the
 // rest of the machine. A seed chooses the faults and the operations of the clients. It does not control the
 // timing of the processes, so the same seed repeats the faults but not the exact run.
+//
+// Clients write, claim, take over and read on three real nodes. Meanwhile nodes are killed, paused, restarted, added and
+// replaced. Links break or lose packets, clocks jump, disks fill, files are damaged, and the archive loses objects. After
+// each fault, every node must be ready within two minutes. Clients are never cut off from nodes, because a node without its
+// peers must not give old answers. The cluster has an archive if the seed is odd. make e2e uses the seeds 2 and 7, and make
+// faults draws new ones.
+//
+// A checker then compares each node with the answers that the clients got. It finds lost, repeated and reordered events,
+// writes of an old epoch, runs that ended too early, and answers that no single order explains (Porcupine). go test
+// ./internal/test/history shows that it finds each anomaly.
 package faults

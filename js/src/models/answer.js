@@ -1,4 +1,44 @@
-// The answer of a model: how it is read, what is stored of it, and how it is rebuilt. docs/internals/storage.md has the stored form.
+// The answer of a model: how it is read, what is stored of it, and how it is rebuilt.
+//
+// The stored value must stay stable. It has `format`, the request's id in `headers`, and either the answer's `body` or the
+// joined `frames` of a stream:
+//
+//   - `chat`: one chunk with all choices
+//   - `responses`: the last event. Members that repeat the request are null, also in a `body`, and `echoed` names them
+//   - `anthropic`: all events but `ping`. A block is one entry with `index`, `content_block` and `deltas`
+//   - `gemini`: one response. A part with a signature is not joined
+//
+// It can have these fields:
+//
+//   - `sent`: the stream as it came, with known deltas joined. It is a JSON list of frames, compressed with zlib, as
+//     base64. In it, `{"runlog.same":PATH}` means a value in `frames`. Without `sent`, the stream is rebuilt from `frames`
+//   - `late`: the built-in tools, sources and files that did not fit into the record's append. Each of its `places` has the
+//     number `at` among these extras, and ids. A host of the run `runId` appends those without a `shown` record
+//   - `openCalls`: the built-in tools without a result, each with the provider's id and that of the conversation
+//   - `background`: the `id`, `model` and `isSilent` of a response that was queued. The retrieval that has shown it adds
+//     `hasEnded`
+//   - `callIds`: the conversation's call ids, if those of the answer differ
+//   - `model`, `messageId`: how the node finds the answer for a prompt, together with `format`. It then reads `body` or
+//     `frames`
+//   - `attachments`: the digests of the prompt's last 32 attachments. A prompt without any has `textOnly` instead
+//   - `promptFor`: the models for which this call shows whether the attachments work. The first is the model that was
+//     asked. Suppose that a run calls `historyFor` only for `a`, and then asks `b`. The list is then `["b","a"]`, because
+//     `b` gets the history of `a`. A record without a name counts for all models
+//   - `signedWith`: the digest of the system prompt and the tools of a request to Anthropic
+//
+// Anthropic's thinking has that digest in `metadata["runlog.signedWith"]`, and the digest of the request's messages in
+// `runlog.signedAfter`. If an adapter shortens the id of a call, it keeps the original in the call's metadata.
+//
+// A failure has the `cause` `ModelError`, with `status`, and the body as `message`. Its `code` is `model_refused` or
+// `model_aborted`. If the library had already got the head of a stream, the code is `model_broke_off`.
+//
+// These further steps belong to model calls:
+//
+//   - `call:…`: a durable tool outside the conversation
+//   - `call:NAME:DIGEST:unsure`: a durable tool that fits several calls. The next model step appends the results of these
+//     calls, without a record
+//   - `history:results`: the log position up to which a history takes results for the calls of earlier runs
+//   - `denial:CALL`: a stored denial
 import { asSent } from "../cluster/history.js";
 import { shortIdOf } from "../conversation/call-ids.js";
 import { canonical, isObject } from "../json.js";
