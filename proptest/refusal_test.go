@@ -78,6 +78,12 @@ func TestRefusalsCrossTheWire(t *testing.T) {
 			}
 			continue
 		}
+		if code == event.CodeStaleReview { // the client must repeat the request
+			if !errors.Is(got, client.ErrUnavailable) {
+				t.Errorf("%s: got %#v, want ErrUnavailable", code, got)
+			}
+			continue
+		}
 		value := reflect.New(reflect.TypeOf(want))
 		if !errors.Is(got, want) || !errors.As(got, value.Interface()) || !reflect.DeepEqual(value.Elem().Interface(), want) {
 			t.Errorf("%s: got %#v, want %#v", code, got, want)
