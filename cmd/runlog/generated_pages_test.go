@@ -26,13 +26,9 @@ var update = flag.Bool("update", false, "rewrite the generated pages in docs/ref
 func TestGeneratedPages(t *testing.T) {
 	t.Parallel()
 	const command = "go test ./cmd/runlog -run GeneratedPages -update"
-	routes, err := reference.Routes(docs.OpenAPI)
-	if err != nil {
-		t.Fatal(err)
-	}
 	pages := map[string]string{
 		"flags.md":   commandReference(),
-		"routes.md":  routes,
+		"routes.md":  reference.Routes(),
 		"errors.md":  reference.Errors(),
 		"metrics.md": reference.Metrics(metricsOfNewNode(t)),
 	}
@@ -100,7 +96,7 @@ func commandReference() string {
 func describeCommand(command *kong.Node) string {
 	var rows [][]string
 	for _, arg := range command.Positional {
-		rows = append(rows, []string{"`" + arg.Summary() + "`", "", reference.Text(arg.Default), reference.Text(arg.Help)})
+		rows = append(rows, []string{"`" + arg.Summary() + "`", "", docs.Text(arg.Default), docs.Text(arg.Help)})
 	}
 	name := ""
 	for node := command; node.Parent != nil; node = node.Parent {
@@ -111,12 +107,12 @@ func describeCommand(command *kong.Node) string {
 			}
 		}
 	}
-	table := reference.Table([]string{"argument or flag", "environment", "default", "meaning"}, rows)
-	return fmt.Sprintf("## runlog%s\n\n%s\n\n%s", name, reference.Text(command.Help+" "+command.Detail), table)
+	table := docs.Table([]string{"argument or flag", "environment", "default", "meaning"}, rows)
+	return fmt.Sprintf("## runlog%s\n\n%s\n\n%s", name, docs.Text(command.Help+" "+command.Detail), table)
 }
 
 func describeFlag(flag *kong.Flag) []string {
-	usage, byDefault, variable := flag.String(), reference.Text(flag.Default), ""
+	usage, byDefault, variable := flag.String(), docs.Text(flag.Default), ""
 	if flag.Tag.Negatable != "" {
 		usage = "--[no-]" + flag.Name
 	}
@@ -126,5 +122,5 @@ func describeFlag(flag *kong.Flag) []string {
 	if len(flag.Envs) > 0 && flag.Envs[0] != "-" {
 		variable = "`" + flag.Envs[0] + "`"
 	}
-	return []string{"`" + usage + "`", variable, byDefault, reference.Text(flag.Help)}
+	return []string{"`" + usage + "`", variable, byDefault, docs.Text(flag.Help)}
 }

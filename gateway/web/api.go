@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/gin-gonic/gin"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/runlog/runlog/docs"
 	"github.com/runlog/runlog/gateway/access"
@@ -15,7 +16,16 @@ import (
 )
 
 // API serves the files that are part of the binary. Everybody may read them.
-type API struct{}
+type API struct {
+	// Commands is ignored.
+	//
+	// Deprecated: The manual always has the commands and flags of runlog.
+	Commands func() string
+	// Metrics is ignored.
+	//
+	// Deprecated: The manual always has the metrics of runlog.
+	Metrics prometheus.Collector
+}
 
 // Routes registers the handlers of this package.
 func (API) Routes(route request.Router) {

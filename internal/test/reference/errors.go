@@ -3,6 +3,7 @@ package reference
 import (
 	"strconv"
 
+	"github.com/runlog/runlog/docs"
 	"github.com/runlog/runlog/gateway/response"
 )
 
@@ -17,7 +18,7 @@ func Errors() string {
 	var rows [][]string
 	for _, code := range response.Codes() {
 		p := response.NewProblem(code, "", nil)
-		rows = append(rows, []string{"`" + code + "`", strconv.Itoa(p.Status()), Text(p.Meaning())})
+		rows = append(rows, []string{"`" + code + "`", strconv.Itoa(p.Status()), docs.Text(p.Meaning())})
 	}
-	return errorsHead + Table([]string{"code", "status", "meaning"}, rows)
+	return errorsHead + docs.Table([]string{"code", "status", "meaning"}, rows)
 }

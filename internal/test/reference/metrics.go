@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/runlog/runlog/docs"
 )
 
 const metricsHead = `# Metrics
@@ -31,8 +33,8 @@ func Metrics(metrics prometheus.Collector) string {
 		if m := described.FindStringSubmatch(d.String()); m != nil {
 			help, _ := strconv.Unquote(m[2]) // the text was quoted with %q
 			labels := strings.Fields(m[3] + " " + strings.ReplaceAll(m[4], ",", " "))
-			rows[m[1]] = []string{"`" + m[1] + "`", strings.Join(labels, ", "), Text(help)}
+			rows[m[1]] = []string{"`" + m[1] + "`", strings.Join(labels, ", "), docs.Text(help)}
 		}
 	}
-	return metricsHead + Table([]string{"metric", "labels", "meaning"}, slices.SortedFunc(maps.Values(rows), slices.Compare))
+	return metricsHead + docs.Table([]string{"metric", "labels", "meaning"}, slices.SortedFunc(maps.Values(rows), slices.Compare))
 }
