@@ -6,7 +6,7 @@ info:
     A Raft-replicated, append-only log of AG-UI runs. Any node accepts any request. Event JSON is
     stored and returned byte for byte. Unknown query parameters and top-level fields are ignored, and the response lists them
     in the header Runlog-Ignored. With the header "Prefer: handling=strict", such a request gets 400 and has no effect.
-    The response to a strict request has "Preference-Applied: handling=strict". Older nodes ignore the preference.
+    The response to a strict request has "Preference-Applied: handling=strict".
     Failures are application/problem+json (RFC 9457), with a type that begins with urn:runlog:problem:. Any
     other failure is not from runlog, and does not say whether the request was carried out. Some proxies decode the %2F
     of an id. So a client can repeat its percent-encoded path, from /v1/ on and without the query, in the header Runlog-Path.
@@ -103,7 +103,7 @@ paths:
         - {name: limit, in: query, description: The highest number of events. The default for a page is 1000., schema: {type: integer, minimum: 1, maximum: 10000}}
         - {name: live, in: query, description: "With false, a stream ends at the tail.", schema: {type: boolean, default: true}}
         - {name: waitMs, in: query, description: How long an empty page waits for an event., schema: {type: integer, minimum: 0, maximum: 60000, default: 0}}
-        - {name: records, in: query, description: "With false, a page leaves out the step records, and has next. They still count for limit, so a page can be empty although more follow. Older nodes ignore this.", schema: {type: boolean, default: true}}
+        - {name: records, in: query, description: "With false, a page leaves out the step records, and has next. They still count for limit, so a page can be empty although more follow.", schema: {type: boolean, default: true}}
         - {name: envelope, in: query, description: "With true, each line or server-sent event is an envelope with the event, its offset, epoch and time.", schema: {type: boolean, default: false}}
         - {name: join, in: query, description: "Only for server-sent events: begin with a snapshot.", schema: {type: string, enum: [snapshot]}}
         - {name: scope, in: query, description: "Whose messages the snapshot has: those of the run, of the whole thread, or of the run's branch.", schema: {type: string, enum: [run, thread, branch], default: thread}}
@@ -336,7 +336,7 @@ paths:
         run is ready and no host for it is alive, and a run without takeoverMs never ends by itself. onBusy decides what
         happens if the thread has an open run: allow (default), reject, enqueue (wait until all older runs have ended),
         or interrupt (the same, and cancel them). agent, startAt, limit, enqueue and interrupt do not go with holder or
-        started false. They need level 8, and older nodes ignore them. The same holds for keepWaiting and priority, with level 11. Without a runId, a request with an
+        started false. Without a runId, a request with an
         Idempotency-Key gets an id that is computed from the key, and that does not sort by time. The key belongs to the tenant, or to the thread for a ticket without write.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
@@ -471,7 +471,7 @@ paths:
                   type: boolean
                   description: >-
                     If the run has ended with interrupts, cancel those that are pending. If it is open, the interrupts that it has
-                    resumed do not open again. Needs level 12.
+                    resumed do not open again.
       responses:
         "202":
           description: The request is recorded.
@@ -519,7 +519,7 @@ paths:
       description: >-
         There is one change each time a run is created, ready, acquired or released, its lease
         lapses, somebody asks to cancel it, it ends with an interrupt (waiting), or it ends
-        otherwise. From level 12 on, there is also one when it is deleted or purged, when its metadata or retainMs gets another
+        otherwise. There is also one when it is deleted or purged, when its metadata or retainMs gets another
         value (updated), and when the metadata of its thread does (threadUpdated). These four have no status. Changes are kept for 24 hours. The response is a JSON page with long
         polling, NDJSON, or server-sent events.
         A renewal is no change. ready comes only for runs with agent, startAt, limit, keepWaiting, priority, enqueue or interrupt, at the end of a pause for the 100 oldest runs, and for only
@@ -693,8 +693,7 @@ paths:
       summary: Delete all runs of a thread. Without cancel, this fails if one of them is open.
       description: >-
         With cancel or children, the node first checks the grants for all threads, and deletes the deepest threads first. After
-        an error, repeat the request to finish the work. Both options need level 13. A node of an older version ignores them, so
-        check the level in GET /v1/access first.
+        an error, repeat the request to finish the work.
       parameters:
         - {name: cancel, in: query, description: "End the open runs first, without waiting for their hosts.", schema: {type: boolean, default: false}}
         - {name: children, in: query, description: "Also delete the threads of all descendants. With cancel, deferred children are dropped.", schema: {type: boolean, default: false}}
@@ -1035,7 +1034,7 @@ paths:
         The run and its thread have the id scheduleId/20270131T070000Z, with the time in UTC. A time is skipped while the thread
         of the last run has an open run. After an outage of the cluster, a pause of the schedule or the pause of all agents,
         the missed times create one run, for the latest of them.
-        Needs level 11, and a key with write on a prefix of the id. Revoking the key of the last PUT removes the schedule.
+        Needs a key with write on a prefix of the id. Revoking the key of the last PUT removes the schedule.
         The schedules of one tenant can have 128 MiB. Each counts 1 KiB, plus its input and its metadata. Unknown fields get 400.
       parameters:
         - $ref: "#/components/parameters/IfAbsent"
@@ -1220,7 +1219,7 @@ paths:
                   sub: {type: string}
                   grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
                   expiresAt: {type: integer, format: int64, description: "ms since 1970. Absent: the credential does not expire."}
-                  level: {type: integer, format: int32, description: "The level of the cluster. Nodes before level 8 do not send it."}
+                  level: {type: integer, format: int32, description: "The level of the cluster."}
         default: {$ref: "#/components/responses/Problem"}
   /v1/tickets:
     post:
@@ -1661,7 +1660,7 @@ paths:
     get:
       operationId: listAgents
       tags: [agents]
-      summary: List the agents with open runs, a live host or settings. Needs observe, level 11 and a leader.
+      summary: List the agents with open runs, a live host or settings. Needs observe and a leader.
       responses:
         "200":
           description: The agents, sorted by name.
@@ -1688,7 +1687,7 @@ paths:
     patch:
       operationId: pauseAgents
       tags: [agents]
-      summary: Begin or end the pause of all agents. Needs operate and level 11.
+      summary: Begin or end the pause of all agents. Needs operate.
       description: >-
         During this pause, the cluster also sends no webhook and fires no schedule. The pauses of single agents stay as they are.
       requestBody:
@@ -1709,7 +1708,7 @@ paths:
     patch:
       operationId: setAgent
       tags: [agents]
-      summary: Change the settings of an agent. Needs operate and level 11.
+      summary: Change the settings of an agent. Needs operate.
       parameters:
         - {name: name, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
       requestBody: &agentPatch
@@ -1730,7 +1729,7 @@ paths:
     patch:
       operationId: setUnnamedAgent
       tags: [agents]
-      summary: Change the settings of the runs without a name. Needs operate and level 11.
+      summary: Change the settings of the runs without a name. Needs operate.
       requestBody: *agentPatch
       responses: *agentSettings
   /v1/cluster:
@@ -2120,8 +2119,7 @@ paths:
       description: >-
         More pages follow from next while next is below tail. A page can be empty. Until all members of the cluster
         support step records, the response is 503 upgrade_pending.
-        Older nodes return 404, but would accept a step record and show it to every reader. So a host asks this route
-        before it writes its first record. A new host reads with minToken or consistency=linearizable. A page also ends
+        A new host reads with minToken or consistency=linearizable. A page also ends
         after 4 MiB of records or 64 MiB of searched events. More than 64 MiB of earlier steps give 413.
       parameters:
         - {name: from, in: query, description: The offset at which the search begins., schema: {$ref: "#/components/schemas/Number"}}
@@ -2133,8 +2131,8 @@ paths:
             The page that begins at offset 0 also has the steps that the run continues from earlier runs. Needs write for
             those runs, too.
           schema: {type: boolean, default: false}
-        - {name: rows, in: query, description: "Each record is the array [offset, epoch, time, content], where content is the field event of the RAW event. Older nodes ignore this.", schema: {type: boolean, default: false}}
-        - {name: joined, in: query, description: "With rows: a begin that has at most until and clock is left out if its outcome is the next record of the page and of the epoch. That row gets a fifth element, the ms since the begin. Older nodes ignore this.", schema: {type: boolean, default: false}}
+        - {name: rows, in: query, description: "Each record is the array [offset, epoch, time, content], where content is the field event of the RAW event.", schema: {type: boolean, default: false}}
+        - {name: joined, in: query, description: "With rows: a begin that has at most until and clock is left out if its outcome is the next record of the page and of the epoch. That row gets a fifth element, the ms since the begin.", schema: {type: boolean, default: false}}
         - {name: retried, in: query, description: "The host can continue a failed run. Without this, earlier=true returns 409 not_retryable for a retry.", schema: {type: boolean, default: false}}
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/MinOffset"
@@ -2324,13 +2322,13 @@ paths:
                       input: {type: object, additionalProperties: true, nullable: true}
                       agent: {$ref: "#/components/schemas/Id"}
                       limit: {$ref: "#/components/schemas/Limit"}
-                      timeoutMs: {type: integer, format: int64, minimum: 1, maximum: 34560000000, description: "Counts from the call, or for a deferred child from its caller's end. It includes the runs that resume the child. Needs level 10."}
-                      metadata: {type: object, additionalProperties: true, description: "The metadata of the child. It cannot be used with defer. Needs level 11."}
+                      timeoutMs: {type: integer, format: int64, minimum: 1, maximum: 34560000000, description: "Counts from the call, or for a deferred child from its caller's end. It includes the runs that resume the child."}
+                      metadata: {type: object, additionalProperties: true, description: "The metadata of the child. It cannot be used with defer."}
                       defer:
                         type: object
                         description: >-
                           The child waits until the caller has ended, and has no takeover window. The response has an error only if
-                          the child was not created. A retry of the caller gets a copy of it. Needs level 10.
+                          the child was not created. A retry of the caller gets a copy of it.
                         additionalProperties: false
                         properties:
                           "on": {type: array, minItems: 1, items: {$ref: "#/components/schemas/Status"}, description: "After another status, the child is skipped. Default: every end."}
@@ -2377,7 +2375,7 @@ paths:
       summary: Release a run whose step records this host cannot follow.
       description: >-
         This is no takeover, and claims of the instance do not get the run again. The run fails with steps_diverged if no other live
-        host claims it and its agent is not paused, or if hosts give it back for ten minutes in a row. Needs level 11.
+        host claims it and its agent is not paused, or if hosts give it back for ten minutes in a row.
       requestBody:
         required: true
         content:
@@ -2612,7 +2610,7 @@ components:
       description: >-
         Returns the short conversation, in which the newest summary of the branch replaces the messages that it covers. A summary is an
         ACTIVITY_SNAPSHOT with the activityType runlog.summary, whose content has the texts "text" and "before". "before" is the id of
-        the first message that stays. A transcript needs scope=branch. Below level 13, the response is upgrade_pending.
+        the first message that stays. A transcript needs scope=branch.
       schema: {type: boolean, default: false}
     Known:
       name: known
@@ -2621,7 +2619,6 @@ components:
       description: >-
         The field known of an earlier response, or empty. The response then leaves out the first messages if they have not changed,
         and messagesKept says how many. It cannot be used with messages. For a run it needs scope=branch or scope=thread.
-        Older nodes ignore it, and their response has no field known.
       schema: {type: string}
     AttachmentMark:
       name: attachmentMark
@@ -2629,7 +2626,7 @@ components:
       description: >-
         A random text. Inside JSON strings, this text and a digest of 32 characters then stand for each attachment. An attachment is
         4,096 or more characters of base64 in a field value, data or url, or in the result of a tool. Get it from the thread's
-        attachments. They stay in their place until all members of the cluster support this, and for a caller that may not read the
+        attachments. They stay inline until all members of the cluster support this, and for a caller that may not read the
         thread. For a run it needs server-sent events, or a transcript with scope=branch or scope=thread.
       schema: {type: string, pattern: "^[A-Za-z0-9_-]{16,64}$"}
     RunId: {name: runId, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
@@ -2644,9 +2641,9 @@ components:
     MinToken: {name: minToken, in: query, description: The response includes at least the write that returned this Runlog-Token., schema: {type: string}}
     MinOffset: {name: minOffset, in: query, description: The response includes at least this many of the run's events., schema: {$ref: "#/components/schemas/Number"}}
     Consistency: {name: consistency, in: query, schema: {type: string, enum: [local, linearizable], default: local}}
-    ThreadPrefix: {name: threadPrefix, in: query, description: "The beginning of the id of the run's thread. Needs level 12: older nodes ignore it.", schema: {type: string, maxLength: 256}}
+    ThreadPrefix: {name: threadPrefix, in: query, description: "The beginning of the id of the run's thread.", schema: {type: string, maxLength: 256}}
     IfNoneMatch: {name: If-None-Match, in: header, schema: {type: string}}
-    IfAbsent: {name: If-None-Match, in: header, description: "With *, the response is 412 if the run, stream or schedule exists. It is ignored below level 13.", schema: {type: string}}
+    IfAbsent: {name: If-None-Match, in: header, description: "With *, the response is 412 if the run, stream or schedule exists.", schema: {type: string}}
     IfMatch: {name: If-Match, in: header, description: "The ETag of a read that has reached the tail. If the stream has changed since, nothing is written.", schema: {type: string}}
     ExpectedOffset: {name: Expected-Offset, in: header, description: "The tail that the writer expects. With another tail, nothing is written.", schema: {$ref: "#/components/schemas/Number"}}
     RunEpoch: {name: Run-Epoch, in: header, description: The epoch of the writer's lease. Required once the run has been leased., schema: {$ref: "#/components/schemas/Number"}}
@@ -3003,7 +3000,7 @@ components:
           maximum: 34560000000
           description: >-
             A new run fails with run_timeout this long after its first host has got it. The host is told as of a cancel. If it
-            then appends a terminal event, the cluster writes the end instead, and returns run_ended. Needs level 10.
+            then appends a terminal event, the cluster writes the end instead, and returns run_ended.
         grammar: {type: string, nullable: true, enum: [strict, lenient, null]}
     Limit:
       type: object
@@ -3188,7 +3185,6 @@ components:
             As in RUN_FINISHED's outcome. After its expiresAt (ISO 8601, in UTC if it has no zone), it can only be cancelled. If
             its metadata has "runlog.needs": "write", a decision needs write on the thread, except a cancel without a payload.
             With "runlog.expects": "approval", a resolved decision gets 422 invalid_event unless payload.approved is a boolean.
-            That needs level 13.
         response: {description: The payload of the decision.}
         byRunId: {$ref: "#/components/schemas/Id"}
         answeredBy: {$ref: "#/components/schemas/Creator"}
