@@ -2117,8 +2117,7 @@ paths:
       tags: [packages]
       summary: "The run's step records, with their content. Needs write."
       description: >-
-        More pages follow from next while next is below tail. A page can be empty. Until all members of the cluster
-        support step records, the response is 503 upgrade_pending.
+        More pages follow from next while next is below tail. A page can be empty.
         A new host reads with minToken or consistency=linearizable. A page also ends
         after 4 MiB of records or 64 MiB of searched events. More than 64 MiB of earlier steps give 413.
       parameters:
@@ -2171,8 +2170,7 @@ paths:
       tags: [packages]
       summary: "The step records of all runs, in the order in which the runs were created. Needs write."
       description: >-
-        The last page has no cursor. A page can be empty. Until all members of the cluster support step records, the
-        response is 503 upgrade_pending.
+        The last page has no cursor. A page can be empty.
       parameters:
         - {name: cursor, in: query, description: The cursor of the previous page., schema: {type: string}}
         - {name: limit, in: query, description: The highest number of step records., schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
@@ -2442,7 +2440,7 @@ paths:
         - {name: resultsAt, in: query, description: "The calls get the results that resultsHead has before this offset.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: resultsHead, in: query, description: "The default is head.", schema: {$ref: "#/components/schemas/Id"}}
         - {name: leftOut, in: query, description: "The attachments that a note replaces, separated by commas. Each is the first 8 hex digits of the SHA-256 of a message's id, a dot, and the index of the part. That is 0 for a picture.", schema: {type: string}}
-        - {name: allFiles, in: query, description: "With false, `responses` and `gemini` have only the files that `openai` has. The default is true. If you send both `known` and `attachmentMark`, also send `allFiles=true`: otherwise `responses` treats you as an older JavaScript host, which needs false.", schema: {type: boolean}}
+        - {name: allFiles, in: query, description: "With false, `responses` and `gemini` have only the files that `openai` has. The default is true. If you send both `known` and `attachmentMark`, also send `allFiles=true`: otherwise `responses` has the default false.", schema: {type: boolean}}
         - {name: known, in: query, description: "The field known of an earlier prompt. The response leaves out the messages with which both begin.", schema: {type: string}}
         - $ref: "#/components/parameters/AttachmentMark"
         - $ref: "#/components/parameters/MinToken"
@@ -2626,7 +2624,7 @@ components:
       description: >-
         A random text. Inside JSON strings, this text and a digest of 32 characters then stand for each attachment. An attachment is
         4,096 or more characters of base64 in a field value, data or url, or in the result of a tool. Get it from the thread's
-        attachments. They stay inline until all members of the cluster support this, and for a caller that may not read the
+        attachments. They stay inline for a caller that may not read the
         thread. For a run it needs server-sent events, or a transcript with scope=branch or scope=thread.
       schema: {type: string, pattern: "^[A-Za-z0-9_-]{16,64}$"}
     RunId: {name: runId, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
