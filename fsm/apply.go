@@ -40,9 +40,13 @@ func (m *Machine) Apply(l *raft.Log) any {
 	m.state.Mu.Lock()
 	m.waitForRoom()
 	var out rules.Outcome
+	before := m.state.Active.Bytes
 	m.state.Change(func() {
 		out = rules.Apply(m.state, entry, m.onLease != nil)
 	})
+	if entry.Frames != nil { // a frame keeps its whole entry in memory, also the refused commands
+		m.state.Active.Bytes = max(m.state.Active.Bytes, before+len(l.Data))
+	}
 	m.hashes.add(l.Index, m.state.Active.Meta.StateHash)
 	cut := m.state.Active.WantsCut()
 	// The lessor learns of a change before a reader can see it. Otherwise a claim could miss a run that was shown as ready.

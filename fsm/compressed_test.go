@@ -103,3 +103,16 @@ func TestUnfinishedSegmentIsNeverStale(t *testing.T) {
 		t.Errorf("after the deletion: %v", err)
 	}
 }
+
+// The frame of a small append keeps its entry in memory until the flush.
+func TestOverlayCountsTheEntriesOfItsFrames(t *testing.T) {
+	t.Parallel()
+	m := openCurrent(t)
+	defer m.close(t)
+	m.do(t, batch(t, "r", started).Compress(frames.Of), batch(t, "absent", said("m", randomBase64(300_000))))
+	m.state.Mu.RLock()
+	defer m.state.Mu.RUnlock()
+	if got := m.state.Active.Bytes; got < 400_000 {
+		t.Errorf("the overlay counts %d bytes", got)
+	}
+}

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"runtime"
 	"slices"
+	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -30,18 +31,26 @@ func newEncoder() encoder {
 	return encoder{z}
 }
 
+// frameBuffers has memory for the frames of an append, which are needed only until it is encoded.
+var frameBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
 // encode encodes an append for a cluster at that level.
 func (e encoder) encode(a *event.Append, level event.Level) []byte {
 	size := appendSize(a)
 	if !compresses(a, level) {
 		return event.AppendCommand(make([]byte, 0, size), a)
 	}
+	buf := frameBuffers.Get().(*[]byte)
+	defer frameBuffers.Put(buf)
+	*buf = (*buf)[:0]
 	c := a.Compress(func(raw []byte) []byte {
 		if !compressible(raw) {
 			return nil
 		}
 		// A frame that saves nothing is used, too. Otherwise each node would try again.
-		frame := e.zstd.EncodeAll(raw, make([]byte, 0, len(raw)*9/16))
+		from := len(*buf)
+		*buf = e.zstd.EncodeAll(raw, *buf)
+		frame := (*buf)[from:]
 		size += len(frame) - len(raw)
 		return frame
 	})

@@ -46,12 +46,12 @@ func TestLargeEventsAreCompressedInTheLog(t *testing.T) {
 	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		await.Pass(5 * time.Second) // a new cluster raises its level
-		large, leader := spaces(100_000), c.nodes[c.leader()]
+		large, other, leader := spaces(100_000), spaces(9000), c.nodes[c.leader()]
 		for _, i := range []int{c.leader(), c.follower()} {
 			run := event.RunID(fmt.Sprint("r", i))
 			before, _ := leader.guard.Growth.Counted()
 			r, err := c.nodes[i].Propose(t.Context(), appendOf(run, large))
-			answers := appendAll(t, c.nodes[i].Node, appendOf(run, "1"), appendOf(run, large), appendOf(run, "2"))
+			answers := appendAll(t, c.nodes[i].Node, appendOf(run, "1"), appendOf(run, large, other), appendOf(run, "2"))
 			for _, a := range append(answers, Answer{Result: r, Err: err}) {
 				var l raft.Log
 				if err := errors.Join(a.Err, leader.guard.GetLog(a.Result.Index, &l)); err != nil || len(l.Data) > 1000 {
@@ -63,7 +63,7 @@ func TestLargeEventsAreCompressedInTheLog(t *testing.T) {
 				t.Errorf("only %d bytes count for the next snapshot", after-before)
 			}
 			for _, n := range c.nodes {
-				if pending := n.committer.admission.bytes.Load(); pending != 0 || !slices.Equal(n.fake.raws(run), []string{large, "1", large, "2"}) {
+				if pending := n.committer.admission.bytes.Load(); pending != 0 || !slices.Equal(n.fake.raws(run), []string{large, "1", large, other, "2"}) {
 					t.Errorf("%s has other events, or %d pending bytes", n.id, pending)
 				}
 			}

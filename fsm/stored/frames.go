@@ -1,7 +1,6 @@
 package stored
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -14,17 +13,18 @@ import (
 type framedRecord struct {
 	at     int // its number in the chunk
 	record []byte
+	chain  uint64 // after it
 }
 
 // AddFramedRecord is [Overlay.AddRecord] for an event that is also there as a frame of zstd. The flush stores that frame, and
-// does not compress the event again.
+// does not compress the event again. It must not change until then.
 func (o *Overlay) AddFramedRecord(r *LogHead, epoch event.Epoch, t event.Time, raw, frame []byte) {
 	c := chunkOf(o, r)
 	record := append(appendRecordHeader(nil, epoch, t, len(raw)), raw...)
-	c.framed = append(c.framed, framedRecord{len(c.Starts), record})
-	c.Starts = append(c.Starts, uint32(len(c.Buf)))
-	o.frames[c] = append(o.frames[c], bytes.Clone(frame)) // without the copy, it would keep its whole entry in memory
 	countRecord(o, r, record)
+	c.framed = append(c.framed, framedRecord{len(c.Starts), record, r.Chain})
+	c.Starts = append(c.Starts, uint32(len(c.Buf)))
+	o.frames[c] = append(o.frames[c], frame)
 	o.Grow(segmentKeyBytes) // at most one more segment
 }
 
@@ -32,6 +32,14 @@ func (o *Overlay) AddFramedRecord(r *LogHead, epoch event.Epoch, t event.Time, r
 func (c *Chunk) framedBefore(n int) int {
 	count, _ := slices.BinarySearchFunc(c.framed, n, func(f framedRecord, n int) int { return cmp.Compare(f.at, n) })
 	return count
+}
+
+// chainAfter returns the chain after record i, given the one before it.
+func (c *Chunk) chainAfter(i int, before uint64) uint64 {
+	if record := c.unframed(i, i+1); len(record) > 0 {
+		return chainNext(before, record)
+	}
+	return c.framed[c.framedBefore(i)].chain
 }
 
 // frameOverhead is more than a frame with only the header of a record.

@@ -136,7 +136,7 @@ func (c *Chunk) segments(p *packer, frames [][]byte, put func(first event.Offset
 				break
 			}
 			size += len(rec)
-			after = chainNext(after, rec)
+			after = c.chainAfter(n, after)
 			n++
 		}
 		var value []byte
