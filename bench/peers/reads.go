@@ -16,15 +16,16 @@ import (
 // The cases of reading.
 const (
 	replayTokens  = "replay of 50,000 tokens"
-	replayResults = "replay of 4,000 tool results"
+	replayResults = "replay of 1,000 tool results"
+	replayMore    = "replay of 4,000 tool results" // twice as much as runlog keeps in memory
 	followLive    = "200 live readers"
 )
 
-var readCases = []string{replayTokens, replayResults, followLive}
+var readCases = []string{replayTokens, replayResults, replayMore, followLive}
 
 const (
 	storedTokens  = 50_000
-	storedResults = 4000
+	storedResults = 1000
 	resultBytes   = 16 << 10
 	liveReaders   = 200
 )
@@ -81,9 +82,12 @@ func prepareRead(ctx context.Context, s readService, name string) (read func() e
 			all = append(all, token())
 		}
 	case replayResults:
-		if all, err = toolResults(); err != nil {
-			return nil, 0, err
-		}
+		all, err = toolResults(storedResults)
+	case replayMore:
+		all, err = toolResults(4 * storedResults)
+	}
+	if err != nil {
+		return nil, 0, err
 	}
 	for batch := range slices.Chunk(all, min(1000, 512<<10/len(all[0]))) {
 		if err := s.write(ctx, batch); err != nil {
@@ -120,8 +124,8 @@ func token() []byte {
 	return fmt.Appendf(nil, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":" %04x"}`, rand.N(1<<16))
 }
 
-// toolResults returns results with the source code of runlog, as a coding agent reads it.
-func toolResults() (events [][]byte, err error) {
+// toolResults returns n results with the source code of runlog, as a coding agent reads it.
+func toolResults(n int) (events [][]byte, err error) {
 	files, _ := filepath.Glob(filepath.Join("..", "..", "*", "*.go"))
 	var code []byte
 	for _, file := range files {
@@ -134,7 +138,7 @@ func toolResults() (events [][]byte, err error) {
 	if len(code) < 1<<20 {
 		return nil, errors.New("the source code of runlog is missing: run this command in bench/peers")
 	}
-	for i := range storedResults {
+	for i := range n {
 		var content strings.Builder
 		e := json.NewEncoder(&content)
 		e.SetEscapeHTML(false)
