@@ -3,6 +3,7 @@ package flow
 import (
 	"context"
 	"net"
+	"net/http"
 
 	"github.com/runlog/runlog/internal/socket"
 )
@@ -22,4 +23,30 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	}
 	_ = socket.LimitUnsent(tcp, unsentBytes) // a closed connection reports its error at the next write
 	return context.WithValue(ctx, connKey{}, c)
+}
+
+// maxGrowingBuffers is how many tails can wait for their readers before further ones get a fixed send buffer. Without it, the
+// bytes on their way to a reader that vanishes can be megabytes.
+const maxGrowingBuffers = 256
+
+// fixSendBuffer also limits the bytes on their way. This makes a distant reader slower, and cannot be undone.
+func fixSendBuffer(r *http.Request) {
+	if tcp, ok := tcpOf(r); ok {
+		_ = tcp.SetWriteBuffer(unsentBytes)
+	}
+}
+
+// dropUnsentAtClose keeps the kernel from holding a reader's bytes for minutes. With HTTP/2, other requests need the connection.
+func dropUnsentAtClose(r *http.Request) {
+	if tcp, ok := tcpOf(r); ok && r.ProtoMajor == 1 {
+		_ = tcp.SetLinger(0)
+	}
+}
+
+func tcpOf(r *http.Request) (*net.TCPConn, bool) {
+	c, ok := r.Context().Value(connKey{}).(net.Conn)
+	if !ok {
+		return nil, false
+	}
+	return socket.Inside[*net.TCPConn](c)
 }
