@@ -27,6 +27,8 @@ const (
 	// A stream with this many lines, or bytes of lines, without an answer is not read further.
 	maxWaitingLines = 1000
 	maxWaitingBytes = 256 << 10
+	// Long lines are in the node's budget for bodies. So this many times as many of their bytes can wait.
+	budgetedShare = 16
 	// maxUnreadBytes is how many bytes of answers can wait for the client. Then the stream is not read further.
 	maxUnreadBytes = 64 << 10
 	// maxWholeBytes is the size up to which a request with a Content-Length is read before the answer begins. Its
@@ -229,6 +231,14 @@ func (s *stream) ready() error {
 	return s.end()
 }
 
+// weight returns how much of maxWaitingBytes a line takes.
+func (l *line) weight() int {
+	if l.free != nil {
+		return l.size / budgetedShare
+	}
+	return l.size
+}
+
 // take proposes lines, or answers them if they are not valid. number is that of the first line.
 func (s *stream) take(texts []text, number int) {
 	lines := make([]*line, 0, len(texts))
@@ -259,7 +269,7 @@ func (s *stream) take(texts []text, number int) {
 	s.mu.Lock()
 	for _, l := range lines {
 		s.lines++
-		s.bytes += l.size
+		s.bytes += l.weight()
 	}
 	groups := s.arrange(lines)
 	s.mu.Unlock()
@@ -328,7 +338,7 @@ func (s *stream) answer(lines []*line, answers []raftlog.Answer) {
 // finish ends the wait of a line. If it was the last one of its run's turn, finish adds the lines that waited to next.
 func (s *stream) finish(l *line, next []*line) []*line {
 	s.lines--
-	s.bytes -= l.size
+	s.bytes -= l.weight()
 	if l.free != nil {
 		l.free()
 	}
