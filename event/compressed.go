@@ -21,12 +21,12 @@ type CompressedAppend struct {
 func (*CompressedAppend) Kind() Kind { return KindCompressedAppend }
 
 // Compress returns the append with the frames that compress makes of its events. An event stays as it is if compress returns nil.
-func (a *Append) Compress(compress func(raw []byte) (frame []byte)) *CompressedAppend {
+func (a *Append) Compress(compress func(Event) (frame []byte)) *CompressedAppend {
 	c := &CompressedAppend{a.Batch, make([]int, len(a.Events))}
 	c.batch.Events = slices.Clone(a.Events)
 	for i := range c.batch.Events {
 		e := &c.batch.Events[i]
-		if frame := compress(e.Raw); frame != nil {
+		if frame := compress(*e); frame != nil {
 			c.sizes[i], e.Raw = len(e.Raw), frame
 		}
 	}

@@ -11,7 +11,8 @@ import (
 var padding = []byte(strings.Repeat("x", 2*lastWordBytes))
 
 // squeeze stands for a compressor. It knows only padding.
-func squeeze(raw []byte) []byte {
+func squeeze(e Event) []byte {
+	raw := e.Raw
 	if !bytes.Contains(raw, padding) {
 		return nil
 	}

@@ -70,7 +70,7 @@ func TestFlushStoresTheFrameOfTheLog(t *testing.T) {
 	t.Parallel()
 	m := openCurrent(t)
 	defer m.close(t)
-	c := batch(t, "r", started, said("m", randomBase64(9000))).Compress(frames.Of)
+	c := batch(t, "r", started, said("m", randomBase64(9000))).Compress(frames.OfEvent)
 	m.do(t, c)
 	m.flushNow(t)
 	r := must(m.state.ReadRun("r"))
@@ -109,7 +109,7 @@ func TestOverlayCountsTheEntriesOfItsFrames(t *testing.T) {
 	t.Parallel()
 	m := openCurrent(t)
 	defer m.close(t)
-	m.do(t, batch(t, "r", started).Compress(frames.Of), batch(t, "absent", said("m", randomBase64(300_000))))
+	m.do(t, batch(t, "r", started).Compress(frames.OfEvent), batch(t, "absent", said("m", randomBase64(300_000))))
 	m.state.Mu.RLock()
 	defer m.state.Mu.RUnlock()
 	if got := m.state.Active.Bytes; got < 400_000 {

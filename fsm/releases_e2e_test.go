@@ -50,7 +50,7 @@ func TestReleasesAgree(t *testing.T) {
 			}
 			for _, s := range situations(t) {
 				for level := range s.outcomes() {
-					if level <= released {
+					if level <= released && (!s.newForm || s.since <= released) {
 						t.Run(fmt.Sprint(s.name, "/level=", level), func(t *testing.T) { agree(t, recorder, s.log(level)) })
 					}
 				}

@@ -20,6 +20,8 @@ type situation struct {
 	// If the rule has changed, since is its level, and before is the outcome at the level below.
 	since  event.Level
 	before string
+	// newForm says that releases below since cannot decode the commands.
+	newForm bool
 }
 
 const asksForApproval = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","metadata":{"runlog.expects":"approval"}}]}}`
@@ -86,7 +88,7 @@ func situations(t tb) []situation {
 	}, {
 		name:     "a snapshot comes after a review",
 		commands: slices.Concat(laterTurn, commands{batch(t, "later", listsCalls), reviewed}),
-		want:     event.CodeStaleReview, since: event.LevelConversations, before: "waits for host",
+		want:     event.CodeStaleReview, since: event.LevelConversations, before: "waits for host", newForm: true,
 	}, {
 		name:     "a turn brings calls after a review",
 		commands: slices.Concat(laterTurn, commands{batch(t, "other", bringsCalls), reviewed}),

@@ -220,7 +220,7 @@ func hashedSteps(t *testing.T) []event.Command {
 	add(event.RaiseLevel{Level: event.LevelLifetimes},
 		&event.Conditional{If: event.Condition{Run: "new", Unless: &event.Exclusion{}}, Command: event.CreateRun{Run: "new", Thread: "new"}})
 	add(event.RaiseLevel{Level: event.LevelConversations},
-		batch(t, "compressed", started, custom(1)).Compress(frames.Of))
+		batch(t, "compressed", started, custom(1)).Compress(frames.OfEvent))
 	return steps
 }
 

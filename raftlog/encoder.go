@@ -43,15 +43,15 @@ func (e encoder) encode(a *event.Append, level event.Level) []byte {
 	buf := frameBuffers.Get().(*[]byte)
 	defer frameBuffers.Put(buf)
 	*buf = (*buf)[:0]
-	c := a.Compress(func(raw []byte) []byte {
-		if !compressible(raw) {
+	c := a.Compress(func(ev event.Event) []byte {
+		if !compressible(ev) {
 			return nil
 		}
 		// A frame that saves nothing is used, too. Otherwise each node would try again.
 		from := len(*buf)
-		*buf = e.zstd.EncodeAll(raw, *buf)
+		*buf = e.zstd.EncodeAll(ev.Raw, *buf)
 		frame := (*buf)[from:]
-		size += len(frame) - len(raw)
+		size += len(frame) - len(ev.Raw)
 		return frame
 	})
 	return event.AppendCommand(make([]byte, 0, size), c)
@@ -78,11 +78,15 @@ func (e encoder) encodeAll(appends []*event.Append, level event.Level) [][]byte 
 }
 
 func compresses(a *event.Append, level event.Level) bool {
-	return level >= event.KindCompressedAppend.Level() && slices.ContainsFunc(a.Events, func(e event.Event) bool { return compressible(e.Raw) })
+	return level >= event.KindCompressedAppend.Level() && slices.ContainsFunc(a.Events, compressible)
 }
 
-func compressible(raw []byte) bool {
-	return len(raw) >= minCompressedBytes && len(raw) <= maxCompressedBytes
+func compressible(e event.Event) bool {
+	switch e.Header.Type {
+	case event.TypeStateSnapshot, event.TypeMessagesSnapshot, event.TypeActivitySnapshot:
+		return false // each repeats most of the one before, so they compress many times better together
+	}
+	return len(e.Raw) >= minCompressedBytes && len(e.Raw) <= maxCompressedBytes
 }
 
 // appendSize estimates the [event.Size] of an append before it is encoded. For common appends, the estimate is not too small.

@@ -42,6 +42,15 @@ func TestWhichAppendsAreCompressed(t *testing.T) {
 	}
 }
 
+func TestSnapshotsAreLeftToTheirSegment(t *testing.T) {
+	t.Parallel()
+	a := appendOf("r", spaces(minCompressedBytes))
+	a.Events[0].Header.Type = event.TypeStateSnapshot
+	if compresses(a, event.LevelCurrent) {
+		t.Error("a snapshot gets a frame of its own")
+	}
+}
+
 func TestLargeEventsAreCompressedInTheLog(t *testing.T) {
 	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {

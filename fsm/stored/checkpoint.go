@@ -21,8 +21,8 @@ import (
 // 8 bytes of SHA-256 over the sids before it.
 //
 // The node writes a checkpoint after each Config.CheckpointBytes of records. If the projection's state is larger than
-// that, it waits for as many bytes of records as the state has. So the checkpoints of a run take about as much space as
-// its records.
+// that, it waits for at least as many bytes of records as the state has. So the checkpoints of a run take no more space
+// than its records.
 const checkpointPartBytes = 256 << 10
 
 // CheckpointPrefix begins the keys of a run's checkpoints of one projection.

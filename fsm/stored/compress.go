@@ -43,7 +43,7 @@ func (p *packer) decompress(b []byte) ([]byte, error) { return p.dec.DecodeAll(b
 
 // decompressFrames is decompress for several frames with size bytes of content together.
 func (p *packer) decompressFrames(b []byte, size uint64) ([]byte, error) {
-	const spare = 16 // zstd is faster with this room after its output
+	const spare = 16 + frameOverhead // zstd is faster with this room after its output
 	return p.dec.DecodeAll(b, make([]byte, 0, min(size, MaxDecompressed)+spare))
 }
 

@@ -32,6 +32,9 @@ func Of(raw []byte) []byte {
 	return encoder.EncodeAll(raw, nil)
 }
 
+// OfEvent returns the JSON of an event as one frame.
+func OfEvent(e event.Event) []byte { return Of(e.Raw) }
+
 // Content undoes [Of]. size is a hint.
 func Content(frame []byte, size int) ([]byte, error) {
 	mu.Lock()
@@ -47,11 +50,11 @@ func Compress(minBytes int, commands ...event.Command) []event.Command {
 		if !ok || !slices.ContainsFunc(a.Events, func(e event.Event) bool { return len(e.Raw) >= minBytes }) {
 			continue
 		}
-		commands[i] = a.Compress(func(raw []byte) []byte {
-			if len(raw) < minBytes {
+		commands[i] = a.Compress(func(e event.Event) []byte {
+			if len(e.Raw) < minBytes {
 				return nil
 			}
-			return Of(raw)
+			return Of(e.Raw)
 		})
 	}
 	return commands
