@@ -1,3 +1,5 @@
+//go:build e2e
+
 package archive_test
 
 import (
@@ -129,7 +131,6 @@ func (c *cluster) newest(folder string, skip int) string {
 }
 
 func TestSequencesOfLosses(t *testing.T) {
-	tier.Long(t)
 	names := slices.Sorted(maps.Keys(losses))
 	for _, seed := range tier.Seeds(1, 20) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -227,7 +228,6 @@ func TestBucketIsLockedLater(t *testing.T) {
 }
 
 func TestRefusalIsRepeatedRarely(t *testing.T) {
-	tier.Long(t)
 	bubble(t, func(t *testing.T) {
 		c := busy(t)
 		c.bucket.SetFault(func(context.Context, faultybucket.Request, func() error) error { return bucket.ErrDenied })

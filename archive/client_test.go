@@ -1,3 +1,5 @@
+//go:build e2e
+
 package archive_test
 
 import (
@@ -9,12 +11,10 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // The client gives up before a node's own limit for the bucket is reached.
 func TestClientLearnsThatTheBucketHangs(t *testing.T) {
-	tier.Long(t)
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), never, nil)
 		c.end("a")

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package archive_test
 
 import (
@@ -10,12 +12,10 @@ import (
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/server"
 )
 
 func TestCleanStopCompletesTheBackup(t *testing.T) {
-	tier.Long(t)
 	for name, beforeStop := range map[string]func(c *cluster, leader int){
 		"leader first": func(*cluster, int) {},
 		"leader has lost its majority": func(c *cluster, leader int) {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package archive_test
 
 import (
@@ -13,13 +15,11 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
 	"github.com/runlog/runlog/server"
 )
 
 func TestConflict(t *testing.T) {
-	tier.Long(t)
 	bubble(t, func(t *testing.T) {
 		const round = 10 * time.Second
 		c := start(t, faultybucket.New(), round, nil)
@@ -88,7 +88,6 @@ func checkMismatch(t *testing.T, err error, node int, reason string) {
 }
 
 func TestMismatch(t *testing.T) {
-	tier.Long(t)
 	denied := faultybucket.New()
 	denied.SetFault(failing(faultybucket.Get, ""))
 	for name, test := range map[string]struct {

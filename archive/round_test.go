@@ -1,3 +1,5 @@
+//go:build e2e
+
 package archive_test
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/faultybucket"
-	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/server"
 )
 
@@ -29,7 +30,6 @@ func (c *cluster) checkGone(keys []string) {
 }
 
 func TestErasureInIdleCluster(t *testing.T) {
-	tier.Long(t)
 	for name, restarts := range map[string]bool{"one leader": false, "no leader lasts for a round": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -245,7 +245,6 @@ func TestListingSparesWhatItDoesNotKnow(t *testing.T) {
 }
 
 func TestDamagedPack(t *testing.T) {
-	tier.Long(t)
 	changeEnd := func(pack []byte) []byte { return append(slices.Clone(pack[:len(pack)-1]), ^pack[len(pack)-1]) }
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), 30*time.Second, nil)

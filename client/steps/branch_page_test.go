@@ -1,4 +1,4 @@
-package client_test
+package steps_test
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"github.com/runlog/runlog/internal/test/testcluster"
 )
 
+// This tests package client. There, a cluster would make Go compile the server a second time.
 func TestBranchPages(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T, cluster *testcluster.Cluster) {
 		for n := range 5 {
