@@ -264,8 +264,8 @@ func TestReadmeFigures(t *testing.T) {
 	t.Parallel()
 	figure := regexp.MustCompile(`\[(\d[^\]]*)\]\(docs/reference/performance.md(#[\w-]+)\)`)
 	figures := figure.FindAllStringSubmatch(page(t, filepath.Join(root, "README.md")), -1)
-	if len(figures) != 3 {
-		t.Errorf("the README has %d figures, want three", len(figures))
+	if len(figures) != 5 {
+		t.Errorf("the README has %d figures, want five", len(figures))
 	}
 	withoutCommas := strings.NewReplacer(",", "").Replace
 	sections := strings.Split(withoutCommas(page(t, "reference/performance.md")), "\n## ")
