@@ -61,6 +61,7 @@ plan_go() { # file
   # The tests of these packages cover the packages below them.
   [[ ! $1 =~ ^(fsm|gateway|raftlog|projection)/ || $1 = *_test.go ]] || plan test_go "${1%%/*}"
   plan test_go internal/test/arch
+  [[ $1 = *_test.go || $1 = */testdata ]] || plan go build ./... # other packages can use a changed name
 }
 
 plan_javascript() { # file, the suite that lints it
@@ -121,12 +122,15 @@ plan_file() {
   esac
 }
 
-base=$(git merge-base "${1:-main}" HEAD)
+base=$(git merge-base "${1:-main}" HEAD) || {
+  echo "name the commit to compare with, as in: make check BASE=origin/main" >&2
+  exit 2
+}
 while IFS= read -r -d '' file; do
   plan_file "$file"
 done < <(git diff -z --name-only --no-renames "$base" && git ls-files -z --others --exclude-standard)
 if [ ${#commands[@]} = 0 ]; then
-  echo "nothing was checked. To include the last commit, run: make check BASE=HEAD~1"
+  echo "nothing was checked. If your change is already committed on main, run: make check BASE=HEAD~1"
   exit
 fi
 for command in "${commands[@]}"; do

@@ -26,11 +26,13 @@ DROP_ALL = ctypes.create_string_buffer(struct.pack("HBBI", 6, 0, 0, 0))  # in BP
 
 
 def free_ports() -> tuple[int, int]:
+    """Returns two ports that nothing listens on."""
     with socket.create_server(("127.0.0.1", 0)) as a, socket.create_server(("127.0.0.1", 0)) as b:
         return a.getsockname()[1], b.getsockname()[1]
 
 
 def call(port: int, path: str, events: object = None) -> None:
+    """Sends events, or a GET without them. Raises OSError unless it succeeds."""
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
         connection.request("POST" if events else "GET", path, json.dumps(events) if events else None)
         response = connection.getresponse()
@@ -51,6 +53,7 @@ def write_run(port: int) -> None:
 
 
 def open_reader(port: int, vanish: bool, after: int) -> socket.socket:
+    """Begins a replay, and stops after so many bytes."""
     reader = socket.socket()
     reader.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)  # as on Ethernet
     if after == 1:
@@ -66,6 +69,7 @@ def open_reader(port: int, vanish: bool, after: int) -> socket.socket:
 
 
 def report(when: str, pid: int, port: int) -> None:
+    """Prints the memory of the node and of its sockets."""
     sockets = subprocess.check_output(["ss", "-Htmn", f"sport = :{port}"], text=True)
     queued = [int(size) for size in re.findall(r",w(\d+),", sockets)]
     (node,) = re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())
@@ -77,6 +81,7 @@ def report(when: str, pid: int, port: int) -> None:
 
 
 def main() -> None:
+    """Starts a node and its readers, and reports three times."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary")
     parser.add_argument("--readers", type=int, default=10_000)
@@ -88,8 +93,11 @@ def main() -> None:
     port, raft = free_ports()
     with contextlib.ExitStack() as stack:
         data = stack.enter_context(tempfile.TemporaryDirectory())
-        flags = f"--id n1 --http 127.0.0.1:{port} --raft 127.0.0.1:{raft} --bootstrap n1=127.0.0.1:{raft}@127.0.0.1:{port}"
-        node = stack.enter_context(subprocess.Popen([args.binary, "serve", "--data", data, "--log-level", "error", *flags.split()]))
+        api, peer = f"127.0.0.1:{port}", f"127.0.0.1:{raft}"
+        flags = f"--id n1 --http {api} --raft {peer} --bootstrap n1={peer}@{api}"
+        node = stack.enter_context(
+            subprocess.Popen([args.binary, "serve", "--data", data, "--log-level", "error", *flags.split()])
+        )
         stack.callback(node.kill)
         write_run(port)
         report("without readers", node.pid, port)
