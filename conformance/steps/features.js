@@ -14,6 +14,7 @@ const instead = (uses, how) => ({ uses, how });
 
 const emits = instead("Step.emit Client.append", "an agent returns no events, so none must be aligned after a takeover. A step emits them");
 const connects = "it gives an AG-UI client in a browser its Response. Other programs read the thread, and follow it from its cursor";
+const submits = "it takes the list of an AG-UI client in a browser. Other programs name the run that an edit follows";
 const asksInSteps = instead("steps.Do steps.Step.Text steps.Step.ToolCall steps.Step.Usage", "the program calls the model in a step of its own");
 const step = { repeat: { go: "steps.NoRepeat" }, retry: { go: "steps.WithRetry" }, timeoutMs: { go: "steps.WithTimeout" } };
 
@@ -44,6 +45,7 @@ export const features = [
   ["log.result", "Client.result", "client.Client.Result", { agent: { go: "steps.TypedAgent.Result" } }],
   ["log.tail", "Client.tail", "client.Client.Tail", { after: { go: "from" }, live: { go: "client.Client.Events" } }],
   ["log.follow", "Client.follow", "client.Client.ThreadTail"],
+  ["log.submit", instead("Client.ask", submits), instead("client.Client.CreateRun", submits)],
   ["log.connect", instead("Client.thread Client.follow", connects), instead("client.Client.Thread client.Client.ThreadTail", connects)],
   ["log.run", "Client.run", "client.Client.Run"],
   ["log.thread", "Client.thread", "client.Client.Thread"],
