@@ -97,8 +97,12 @@ func TestFoldsThatAllGrowDoNotWaitForEachOther(t *testing.T) {
 
 func TestWaitForMemoryHasLimits(t *testing.T) {
 	withCrowd(t, func(t *testing.T, c *crowd) {
-		if c.ask(300, mib(100), mib(0)); len(c.Answers.waiting) != maxWaitingFolds+maxFolds {
-			t.Errorf("%d requests have begun, and wait", len(c.Answers.waiting))
+		c.ask(300, mib(100), mib(0))
+		c.Answers.mu.Lock()
+		waiting := len(c.Answers.waiting)
+		c.Answers.mu.Unlock()
+		if waiting != maxWaitingFolds+maxFolds {
+			t.Errorf("%d requests have begun, and wait", waiting)
 		}
 		<-time.After(2 * c.wait)
 		c.goOn(t, 1, 299)
