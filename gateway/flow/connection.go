@@ -31,22 +31,11 @@ const maxGrowingBuffers = 256
 
 // fixSendBuffer also limits the bytes on their way. This makes a distant reader slower, and cannot be undone.
 func fixSendBuffer(r *http.Request) {
-	if tcp, ok := tcpOf(r); ok {
-		_ = tcp.SetWriteBuffer(unsentBytes)
-	}
-}
-
-// dropUnsentAtClose keeps the kernel from holding a reader's bytes for minutes. With HTTP/2, other requests need the connection.
-func dropUnsentAtClose(r *http.Request) {
-	if tcp, ok := tcpOf(r); ok && r.ProtoMajor == 1 {
-		_ = tcp.SetLinger(0)
-	}
-}
-
-func tcpOf(r *http.Request) (*net.TCPConn, bool) {
 	c, ok := r.Context().Value(connKey{}).(net.Conn)
 	if !ok {
-		return nil, false
+		return
 	}
-	return socket.Inside[*net.TCPConn](c)
+	if tcp, ok := socket.Inside[*net.TCPConn](c); ok {
+		_ = tcp.SetWriteBuffer(unsentBytes) // a closed connection reports its error at the next write
+	}
 }

@@ -4,42 +4,26 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"testing"
 
 	"github.com/gin-gonic/gin"
 	"golang.org/x/sys/unix"
 )
 
-// lateWriter is the response to a reader that takes nothing in time.
-type lateWriter struct{ http.ResponseWriter }
-
-func (lateWriter) Write([]byte) (int, error) { return 0, os.ErrDeadlineExceeded }
-
-func TestKernelKeepsLittleForReadersThatVanish(t *testing.T) {
-	for _, c := range []struct {
-		waiting        int32
-		response       http.ResponseWriter
-		fixed, dropped bool
-	}{
-		{maxGrowingBuffers - 1, httptest.NewRecorder(), false, false},
-		{maxGrowingBuffers, httptest.NewRecorder(), true, false},
-		{0, lateWriter{httptest.NewRecorder()}, false, true},
-	} {
+func TestBuffersStopGrowingWhileManyTailsWait(t *testing.T) {
+	for waiting, fixed := range map[int32]bool{maxGrowingBuffers - 1: false, maxGrowingBuffers: true} {
 		conn, fd := connectedSocket(t)
 		before, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF)
 		live := new(Live)
-		live.writing.Store(c.waiting)
-		request, _ := gin.CreateTestContext(c.response)
+		live.writing.Store(waiting)
+		request, _ := gin.CreateTestContext(httptest.NewRecorder())
 		request.Request = httptest.NewRequestWithContext(ConnContext(t.Context(), conn), http.MethodGet, "/", nil)
 		w := live.Writer(request)
-		if err := w.Send([]byte("event")); (err != nil) != c.dropped || live.writing.Load() != c.waiting {
-			t.Errorf("%+v: %d tails write after %v", c, live.writing.Load(), err)
+		if err := w.Send([]byte("event")); err != nil || live.writing.Load() != waiting {
+			t.Errorf("%d tails write, want %d: %v", live.writing.Load(), waiting, err)
 		}
-		buffer, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF)
-		linger, err := unix.GetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER)
-		if err != nil || (buffer != before) != c.fixed || (linger.Onoff != 0) != c.dropped {
-			t.Errorf("%+v: a buffer of %d after %d, linger %+v: %v", c, buffer, before, linger, err)
+		if buffer, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF); err != nil || (buffer != before) != fixed {
+			t.Errorf("beside %d tails, the buffer went from %d to %d: %v", waiting, before, buffer, err)
 		}
 	}
 }

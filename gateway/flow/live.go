@@ -176,14 +176,6 @@ func (w *Writer) send(b []byte) error {
 		w.fixed = true
 		fixSendBuffer(w.C.Request)
 	}
-	err := w.write(b)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		dropUnsentAtClose(w.C.Request)
-	}
-	return err
-}
-
-func (w *Writer) write(b []byte) error {
 	switch {
 	case len(b) == 0:
 		w.setLimit()
