@@ -28,6 +28,7 @@ func pages(t *testing.T) map[string]string {
 	}
 	read(filepath.Join(root, "README.md"))
 	read(filepath.Join(root, "AGENTS.md"))
+	read(filepath.Join(root, "bench", "README.md"))
 	read(filepath.Join(root, "js", "README.md"))
 	read(filepath.Join(root, "python", "README.md"))
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {

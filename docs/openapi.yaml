@@ -159,7 +159,7 @@ paths:
         - $ref: "#/components/parameters/Summarized"
         - {name: aboveChars, in: query, description: "With summarized: if the short conversation has more characters or more than 20 MB of files, and an older turn that no open run can change, the response has nextSummary, and messages is empty.", schema: {type: integer, format: int64, minimum: 1}}
         - {name: keepChars, in: query, description: "The room for the newest turns, which nextSummary does not cover. It must be below aboveChars. The default is a quarter of that.", schema: {type: integer, format: int64, minimum: 0}}
-        - {name: atSummary, in: query, description: "With summarized, in place of at: the messageId of a summary of this run. The transcript ends directly after that event.", schema: {type: string}}
+        - {name: atSummary, in: query, description: "With summarized, instead of at: the messageId of a summary of this run. The transcript ends directly after that event.", schema: {type: string}}
       responses:
         "200":
           description: The transcript. offset is the number of events that it includes.
@@ -2840,7 +2840,7 @@ components:
         content: {$ref: "#/components/schemas/Content"}
         name: {type: string}
         toolCalls: {type: array, description: The calls of an assistant., items: {$ref: "#/components/schemas/MessageCall"}}
-        toolCallId: {type: string, description: The call that a tool message answers.}
+        toolCallId: {type: string, description: The call whose result a tool message has.}
         error: {type: string, description: Why the tool has failed.}
         activityType: {type: string}
         subagentRunId: {type: string}
@@ -2952,7 +2952,7 @@ components:
         runId: {type: string, description: The run in which the step first began.}
         name: {type: string, description: The name of the step in that run.}
         answered: {type: boolean, description: The branch before this run has a result for the call.}
-        result: {type: object, additionalProperties: true, description: The TOOL_CALL_RESULT of a tool that has an outcome and is not answered.}
+        result: {type: object, additionalProperties: true, description: The TOOL_CALL_RESULT of a tool that has an outcome but no result in the branch.}
         records:
           type: array
           items:

@@ -14,7 +14,7 @@ func TestSize(t *testing.T) {
 	for path := range pages(t) {
 		part := "manual"
 		switch {
-		case strings.HasSuffix(path, "AGENTS.md"):
+		case strings.HasSuffix(path, "AGENTS.md"), strings.HasSuffix(path, "bench/README.md"):
 			continue
 		case strings.HasPrefix(path, "internals/"):
 			part = "internals"

@@ -51,7 +51,7 @@ export function table(rounds, chats) {
   const [title, ...lines] = [head, ...body].map((cells) => `| ${cells.join(" | ")} |`);
   const parts = Object.keys(columns).some((system) => rounds[system]) ? [[title, `|${"---|".repeat(head.length)}`, ...lines].join("\n")] : [];
   if (rounds.answers) {
-    parts.push(`One JavaScript host streams ${ranged("answers", "answers")} answers at once. The delay of a token stays below ${limitMs} ms at the 99th percentile.`);
+    parts.push(`One JavaScript host streams ${ranged("answers", "answers")} replies at once. The delay of a token stays below ${limitMs} ms at the 99th percentile.`);
   }
   if (rounds.python) {
     const [p50, p99] = ["chatP50Ms", "chatP99Ms"].map((figure) => ranged("python", figure));

@@ -71,7 +71,7 @@ var problems = map[string]problemKind{
 	event.CodeRunActive:           {status: 409, title: "The run has not ended"},
 	event.CodeDiverged:            {status: 409, title: "The replay differs from the log"},
 	event.CodeStaleVerdict:        {status: 409, title: "The run has changed"}, // only for the lessor's proposals, never for a client
-	event.CodeInterruptNotPending: {status: 409, title: "The interrupt was answered or replaced"},
+	event.CodeInterruptNotPending: {status: 409, title: "The interrupt was resolved or replaced"},
 	event.CodeTooLarge:            {status: 413, title: "Too large"},
 	event.CodeOffsetOutOfRange:    {status: 416, title: "Beyond the tail"},
 
