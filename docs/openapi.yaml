@@ -2095,7 +2095,7 @@ paths:
         come while the body is being sent, and can have another order than the lines of different
         runs. An empty line is acknowledged with an empty line at once.
         After a problem, later lines of the run are still tried: producerSeq or expectedOffset prevents that. If the
-        connection breaks, send the lines without a response again. A node stops reading while 1,000 lines or 256 KiB
+        connection breaks, send the lines without a response again. A node can stop reading while 1,000 lines or 256 KiB
         wait for their responses, so a client that cannot read while it sends must send at most 500 lines. A request with
         a Content-Length of at most 256 KiB is read completely first, and also works through proxies that buffer. If the
         response to an empty line does not come, a proxy buffers. An idle stream gets an empty line every 15 s.

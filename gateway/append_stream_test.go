@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
@@ -391,6 +393,44 @@ func TestAppendStreamBackPressure(t *testing.T) {
 	if most := log.most.Load(); len(answered) != lines || most > 2*limit {
 		t.Errorf("%d of %d answered, %d at a time", len(answered), lines, most)
 	}
+}
+
+// While the log stalls, streams of long lines wait. They do not fill the memory for proposals, at whose limit all clients get 429.
+func TestAppendStreamsShareTheirReadAhead(t *testing.T) {
+	const streams, lines, lineBytes, aheadBytes = 8, 12, 256 << 10, 16 << 20
+	var log *gatedLog
+	inBubble(t, func(c *Config) {
+		log = &gatedLog{oneByOne: oneByOne{c.Log}, gate: math.MaxInt64}
+		c.Appender = log
+	}, func(t *testing.T, h *harness) {
+		long := `{"type":"CUSTOM","name":"n","value":"` + strings.Repeat("x", lineBytes) + `"}`
+		for round := range 2 { // the second one needs the room of the first
+			log.open = make(chan struct{})
+			var clients sync.WaitGroup
+			for range streams {
+				s := h.appendStream()
+				clients.Go(func() {
+					for i := range lines {
+						s.send(appendLine(fmt.Sprint(i), fmt.Sprint("absent", i), long))
+					}
+				})
+				clients.Go(func() {
+					for range lines {
+						if answer := s.next(); !strings.Contains(answer, `"status":404`) {
+							t.Errorf("a line did not reach the log: %s", answer)
+						}
+					}
+					s.end()
+				})
+			}
+			synctest.Wait()
+			if n := log.waiting.Load(); n <= streams || n > streams+aheadBytes/lineBytes {
+				t.Errorf("round %d: %d lines wait", round, n)
+			}
+			close(log.open)
+			clients.Wait()
+		}
+	})
 }
 
 // A node that shuts down answers what it has taken, says that it ends, and takes nothing more.

@@ -28,6 +28,9 @@ func TestLargeBodiesAreBounded(t *testing.T) {
 	h.must(200, "POST", "/v1/runs/r/events", large)
 	h.problem(422, "invalid_event", "POST", "/v1/runs/r/events", large[1:])
 	h.problem(413, "too_large", "POST", "/v1/runs/r/events", strings.Repeat(" ", 18<<20))
+	s := h.appendStream()
+	s.send(strings.Repeat(" ", 100<<10))
+	s.end()
 	if held := request.LargeBodies.Bytes(); held != 0 {
 		t.Errorf("%d bytes are held by nobody", held)
 	}

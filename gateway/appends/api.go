@@ -38,11 +38,14 @@ type Config struct {
 // API serves appends to runs.
 type API struct {
 	Config
-	open *flow.Slots // streams
+	open      *flow.Slots  // streams
+	readAhead *flow.Budget // bytes of long lines that do not stop the reading of their streams
 }
 
 // New returns the API.
-func New(cfg *Config) *API { return &API{*cfg, flow.NewSlots(maxOpen)} }
+func New(cfg *Config) *API {
+	return &API{*cfg, flow.NewSlots(maxOpen), flow.NewBudget(readAheadBytes)}
+}
 
 // Routes registers the handlers of this package.
 func (api *API) Routes(route request.Router) {

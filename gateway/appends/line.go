@@ -22,7 +22,8 @@ type line struct {
 	size int
 	free func() // returns the memory of a large line to its budget; can be nil
 
-	needsReview bool // it has answers or snapshots that must be compared with their thread
+	freeAhead   func() // returns its bytes to API.readAhead; nil: it got none
+	needsReview bool   // it has answers or snapshots that must be compared with their thread
 }
 
 // lineMembers are the members of a line. Any other member is an error, because an ignored condition such as a misspelled

@@ -27,8 +27,11 @@ const (
 	// A stream with this many lines, or bytes of lines, without an answer is not read further.
 	maxWaitingLines = 1000
 	maxWaitingBytes = 256 << 10
-	// Long lines are in the node's budget for bodies. So this many times as many of their bytes can wait.
-	budgetedShare = 16
+	// With that limit, only one long line would be on its way. So a stream reads readAheadFactor times as many bytes of long
+	// lines, while all streams together have less than readAheadBytes of them. That is well below the limits at which the node
+	// rejects bodies and proposals.
+	readAheadFactor = 16
+	readAheadBytes  = 16 << 20
 	// maxUnreadBytes is how many bytes of answers can wait for the client. Then the stream is not read further.
 	maxUnreadBytes = 64 << 10
 	// maxWholeBytes is the size up to which a request with a Content-Length is read before the answer begins. Its
@@ -233,8 +236,8 @@ func (s *stream) ready() error {
 
 // weight returns how much of maxWaitingBytes a line takes.
 func (l *line) weight() int {
-	if l.free != nil {
-		return l.size / budgetedShare
+	if l.freeAhead != nil {
+		return l.size / readAheadFactor
 	}
 	return l.size
 }
@@ -244,6 +247,9 @@ func (s *stream) take(texts []text, number int) {
 	lines := make([]*line, 0, len(texts))
 	for i, t := range texts {
 		if len(t.bytes) == 0 && t.err == nil {
+			if t.free != nil {
+				t.free()
+			}
 			s.say("\n") // the client asks whether the stream works
 			continue
 		}
@@ -264,6 +270,9 @@ func (s *stream) take(texts []text, number int) {
 			continue
 		}
 		l.needsReview = s.api.NeedsReview != nil && s.api.NeedsReview(s.ctx, &l.Append)
+		if l.free != nil && l.size <= event.MaxBatchBytes {
+			l.freeAhead, _ = s.api.readAhead.Take(l.size)
+		}
 		lines = append(lines, l)
 	}
 	s.mu.Lock()
@@ -339,6 +348,9 @@ func (s *stream) answer(lines []*line, answers []raftlog.Answer) {
 func (s *stream) finish(l *line, next []*line) []*line {
 	s.lines--
 	s.bytes -= l.weight()
+	if l.freeAhead != nil {
+		l.freeAhead()
+	}
 	if l.free != nil {
 		l.free()
 	}
