@@ -47,5 +47,6 @@ func connContext(ctx context.Context, c net.Conn) context.Context {
 	return request.WithClient(flow.ConnContext(ctx, c), c)
 }
 
-// Listener returns a listener for the server of [NewServer], on which single appends cost less processor time.
+// Listener returns a listener for the server of [NewServer], on which single appends cost less processor time, and
+// readers that vanish cost less memory.
 func Listener(l net.Listener) net.Listener { return request.Listener(l) }

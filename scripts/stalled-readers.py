@@ -52,14 +52,14 @@ def write_run(port: int) -> None:
         call(port, EVENTS, [{"type": "CUSTOM", "name": "log", "value": os.urandom(8000).hex()} for _ in range(50)])
 
 
-def open_reader(port: int, vanish: bool, after: int) -> socket.socket:
+def open_reader(port: int, accept: str, vanish: bool, after: int) -> socket.socket:
     """Begins a replay, and stops after so many bytes."""
     reader = socket.socket()
     reader.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)  # as on Ethernet
     if after == 1:
         reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)  # the kernel's memory is left to the node
     reader.connect(("127.0.0.1", port))
-    reader.sendall(f"GET {EVENTS} HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n".encode())
+    reader.sendall(f"GET {EVENTS} HTTP/1.1\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n".encode())
     accepted = b"HTTP/1.1 200"
     if not reader.recv(len(accepted) + after, socket.MSG_WAITALL).startswith(accepted):
         raise OSError("the node has rejected a reader")
@@ -85,6 +85,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary")
     parser.add_argument("--readers", type=int, default=10_000)
+    parser.add_argument("--accept", default="text/event-stream", help="application/json reads a page")
     parser.add_argument("--vanish", action="store_true")
     parser.add_argument("--after", type=int, default=1, help="bytes that each reader takes first")
     args = parser.parse_args()
@@ -102,7 +103,7 @@ def main() -> None:
         write_run(port)
         report("without readers", node.pid, port)
         for _ in range(args.readers):
-            stack.enter_context(open_reader(port, args.vanish, args.after))
+            stack.enter_context(open_reader(port, args.accept, args.vanish, args.after))
         time.sleep(1)
         report("with readers", node.pid, port)
         time.sleep(16)

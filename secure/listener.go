@@ -122,8 +122,11 @@ func (g *greeter) closeOldest() {
 func (g *greeter) handshake(c net.Conn) (net.Conn, error) {
 	if g.plain {
 		again, isTLS, err := firstbyte.Peek(c)
-		if err != nil || !isTLS {
-			return again, err
+		if err != nil {
+			return nil, err
+		}
+		if !isTLS {
+			return socket.Wrap(again), nil // for the limits of socket.Write
 		}
 		c = again
 	}

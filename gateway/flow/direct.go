@@ -21,7 +21,7 @@ import (
 type Direct struct {
 	w    *Writer
 	tcp  *net.TCPConn
-	conn io.Writer // tcp, or TLS around it
+	conn io.Writer // the connection around tcp, with or without TLS
 
 	sender *socket.Sender // of a plain connection
 	below  *socket.Conn   // of a connection with TLS
@@ -58,7 +58,7 @@ func (w *Writer) Direct() *Direct {
 	if err != nil {
 		return nil
 	}
-	return &Direct{w: w, tcp: tcp, conn: tcp, sender: sender}
+	return &Direct{w: w, tcp: tcp, conn: conn, sender: sender}
 }
 
 // Begin must be called before other goroutines call Write. It removes the time limit of the last write.

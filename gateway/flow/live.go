@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -23,8 +22,7 @@ type Live struct {
 
 	Metrics
 
-	tails        *Slots       // one for each tail and each long poll
-	writing      atomic.Int32 // how many tails are in a write
+	tails        *Slots // one for each tail and each long poll
 	large        largeEvents
 	dismissal    dismissal
 	flushTimeout time.Duration // how long a reader may take to accept one write
@@ -155,7 +153,6 @@ type Writer struct {
 	C     *gin.Context
 	rc    *http.ResponseController
 	limit time.Time // the time limit that was set for the last small write
-	fixed bool      // its connection has a fixed send buffer
 }
 
 // errReader marks errors of writing to the reader.
@@ -169,13 +166,7 @@ func (w *Writer) Send(b []byte) error {
 	return w.send(b)
 }
 
-// send writes b, and bounds what the kernel keeps for readers that take nothing.
 func (w *Writer) send(b []byte) error {
-	defer w.Live.writing.Add(-1)
-	if w.Live.writing.Add(1) > maxGrowingBuffers && !w.fixed {
-		w.fixed = true
-		fixSendBuffer(w.C.Request)
-	}
 	switch {
 	case len(b) == 0:
 		w.setLimit()

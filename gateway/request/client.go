@@ -65,6 +65,9 @@ func (c *tlsConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
+// Write implements net.Conn. With TLS, the connection below does the same.
+func (c *plainConn) Write(b []byte) (int, error) { return socket.Write(c.TCPConn, b) }
+
 // NetConn returns the connection itself.
 func (c *plainConn) NetConn() net.Conn { return c.TCPConn }
 

@@ -10,6 +10,7 @@ import (
 // in part. So Conn accepts the whole record, and keeps what the socket does not take at once.
 type Conn struct {
 	net.Conn
+	tcp    *net.TCPConn
 	sender *Sender
 
 	mu     sync.Mutex // held during a write, also while it waits
@@ -36,7 +37,7 @@ func Wrap(c net.Conn) net.Conn {
 	if err != nil {
 		return c
 	}
-	return &Conn{Conn: c, sender: sender}
+	return &Conn{Conn: c, tcp: tcp, sender: sender}
 }
 
 // NetConn returns the wrapped connection.
@@ -64,7 +65,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 		if err := c.flush(); err != nil {
 			return 0, err
 		}
-		return c.Conn.Write(b)
+		return Write(c.tcp, b)
 	}
 	rest, err := b, error(nil)
 	if len(c.unsent) == 0 {
@@ -91,7 +92,7 @@ func (c *Conn) flush() error {
 	if len(c.unsent) == 0 {
 		return nil
 	}
-	n, err := c.Conn.Write(c.unsent)
+	n, err := Write(c.tcp, c.unsent)
 	if c.unsent = c.unsent[n:]; len(c.unsent) == 0 {
 		c.unsent = nil
 	}

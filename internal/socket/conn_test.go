@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// filled returns a connection whose other end has not read, and that keeps unsent bytes. written is all that it has accepted.
-func filled(t *testing.T) (c *Conn, other net.Conn, written []byte) {
+// connected returns both ends of a new connection.
+func connected(t *testing.T) (c *net.TCPConn, other net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -28,7 +28,14 @@ func filled(t *testing.T) (c *Conn, other net.Conn, written []byte) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { accepted.Close() })
-	if err := accepted.(*net.TCPConn).SetWriteBuffer(128 << 10); err != nil {
+	return accepted.(*net.TCPConn), other
+}
+
+// filled returns a connection whose other end has not read, and that keeps unsent bytes. written is all that it has accepted.
+func filled(t *testing.T) (c *Conn, other net.Conn, written []byte) {
+	t.Helper()
+	accepted, other := connected(t)
+	if err := accepted.SetWriteBuffer(128 << 10); err != nil {
 		t.Fatal(err)
 	}
 	c = Wrap(accepted).(*Conn)

@@ -1,2 +1,2 @@
-// Package socket writes to a connection with as little work as the operating system allows.
+// Package socket writes to a connection with as little work and memory as the operating system allows.
 package socket

@@ -10,32 +10,25 @@ import (
 // A send buffer of a fixed size would limit the bytes on their way to a distant peer.
 func TestLimitUnsentLeavesTheSendBuffer(t *testing.T) {
 	t.Parallel()
-	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
+	c, _ := connected(t)
+	before := option(t, c, unix.SOL_SOCKET, unix.SO_SNDBUF)
+	err := LimitUnsent(c)
+	unsent, buffer := option(t, c, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT), option(t, c, unix.SOL_SOCKET, unix.SO_SNDBUF)
+	if err != nil || unsent != kernelBytes || buffer != before {
+		t.Errorf("%d unsent bytes, and a buffer of %d instead of %d: %v", unsent, buffer, before, err)
 	}
-	defer l.Close()
-	c, err := net.DialTCP("tcp", nil, l.Addr().(*net.TCPAddr))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+}
+
+func option(t *testing.T, c *net.TCPConn, level, name int) int {
+	t.Helper()
 	file, err := c.File()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	option := func(level, name int) int {
-		value, err := unix.GetsockoptInt(int(file.Fd()), level, name)
-		if err != nil {
-			t.Skipf("this kernel lacks the option: %v", err)
-		}
-		return value
+	value, err := unix.GetsockoptInt(int(file.Fd()), level, name)
+	if err != nil {
+		t.Skipf("this kernel lacks the option: %v", err)
 	}
-	before := option(unix.SOL_SOCKET, unix.SO_SNDBUF)
-	err = LimitUnsent(c, 12345)
-	unsent, buffer := option(unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT), option(unix.SOL_SOCKET, unix.SO_SNDBUF)
-	if err != nil || unsent != 12345 || buffer != before {
-		t.Errorf("%d unsent bytes, and a buffer of %d instead of %d: %v", unsent, buffer, before, err)
-	}
+	return value
 }
