@@ -31,7 +31,8 @@ const (
 type Header struct {
 	Type Type
 	// ID is the id of the event's subject: messageId for TEXT_*, REASONING_* and ACTIVITY_*, toolCallId for
-	// TOOL_CALL_*, stepName for STEP_*, subagentRunId for SUBAGENT_*.
+	// TOOL_CALL_*, stepName for STEP_*, subagentRunId for SUBAGENT_*. A CUSTOM event has its name here only if that is
+	// [TakenEventName].
 	ID string
 	// MessageID is the id of the message that a TOOL_CALL_RESULT creates.
 	MessageID string

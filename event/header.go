@@ -29,6 +29,9 @@ func parseHeader(raw []byte) (Header, []byte, error) {
 		return parseHeader(s.mended()) // after an edit, the following values have other positions
 	}
 	s.fill(&h)
+	if h.Type == TypeCustom && isText(s.text(lookUp(list, "name")), TakenEventName) {
+		h.ID = TakenEventName
+	}
 	return h, raw, nil
 }
 

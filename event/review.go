@@ -18,15 +18,21 @@ const AskedByKey = "runlog.askedBy"
 type Review uint64
 
 // ListsCalls reports whether an event can put whole calls into a transcript: a MESSAGES_SNAPSHOT, a RUN_STARTED whose messages
-// have calls, or a [TakeRecord], whose messages follow it. Apply uses it, so the rules must not change.
+// have calls, a [TakenEventName], or the [TakeRecord] before it. Apply uses it, so the rules must not change.
 func ListsCalls(e *Event) bool {
 	return ListsMessages(e) && (e.Header.Type != TypeRunStarted || inputHasCalls(e.Raw))
 }
 
 // ListsMessages is the part of [ListsCalls] that reads no large event.
 func ListsMessages(e *Event) bool {
+	switch e.Header.Type {
+	case TypeMessagesSnapshot, TypeRunStarted:
+		return true
+	case TypeCustom:
+		return e.Header.ID == TakenEventName
+	}
 	_, takes := Takes(e)
-	return takes || e.Header.Type == TypeMessagesSnapshot || e.Header.Type == TypeRunStarted
+	return takes
 }
 
 func inputHasCalls(started []byte) bool {

@@ -304,5 +304,6 @@ func TestTakenMessageCannotReplaceACall(t *testing.T) {
 		h.must(201, "POST", "/v1/runs", `{"threadId":"t","onBusy":"enqueue","input":`+messages+"}")
 		taken := `{"type":"CUSTOM","name":"runlog.taken","value":` + messages + "}"
 		h.must(status, "POST", "/v1/runs/second/events", list(string(event.TakeRecord(3)), taken))
+		h.must(status, "POST", "/v1/runs/second/events", taken) // a transcript does not ask for the record
 	}
 }

@@ -101,7 +101,7 @@ func (rd *ProjectionReader) tryLists(ctx context.Context, runs []*state.RunRead,
 		watch.Replaced() // the review of the approval has accepted the changes so far
 	}
 	for n := range events {
-		if !event.ListsCalls(&events[n]) && events[n].Header.Type != event.TypeCustom { // see event.TakenEventName
+		if !event.ListsCalls(&events[n]) {
 			continue
 		}
 		raw := events[n].Raw
