@@ -36,8 +36,7 @@ from ._draining import Draining
 from ._earlier_calls import EarlierCalls
 from ._input import from_conversation, is_answer, owed_results, unseen, without_known, writer_of
 from ._late import LateMessages
-from ._old_chat import OldChat
-from ._overlap import overlap_of
+from ._old_chat import OldChat, covered_by_copy
 from ._private import INTERRUPT, streaming_handler
 from ._rejected import Rejected
 from ._reopening import Reopening
@@ -308,7 +307,7 @@ class _Invocation:
             owed = owed_results(old, self._conversation)
             lacking = {message["id"] for message in (*new, *([] if owed else await self._stopped(old)))}
             if is_copied:  # readers may not have the calls of the old chat, so they get no results
-                lacking -= overlap_of(old, conversation).covered
+                lacking -= await covered_by_copy(self._saver) if newest else set()
             else:
                 owed = await self._shown(owed)
             goes_by_ids = getattr(self._graph.channels.get("messages"), "operator", None) is add_messages

@@ -1,19 +1,20 @@
 """Copies the state of a chat from the checkpointer that the app has used before runlog."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
-from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, CheckpointTuple
+from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, CheckpointMetadata, CheckpointTuple
 from langgraph.pregel import Pregel
 
 from .._cluster._history import has_deleted_runs, read_first_messages
 from .._errors import RunlogError
 from .._events import Json
 from ._format import Operation
+from ._old_turns import read_turns
 from ._overlap import overlap_of
 from ._private import ERROR, INTERRUPT, PREVIOUS, RESUME
 from ._saver import Saver
@@ -21,6 +22,7 @@ from ._saver import Saver
 T = TypeVar("T")
 
 _FIRST_CHECKPOINTS = {"step": -1}  # each namespace has one
+_COVERED = "runlog_covered"  # in the metadata of the copy
 
 
 class OldChat:
@@ -50,7 +52,12 @@ class OldChat:
         if not (newest := await self._newest("")):
             return
         first_input = await read_first_messages(store.execution.nodes, hold.thread_id, hold.patience)
-        if not (root := await self._continued(newest, conversation, first_input)):
+        old = await read_turns(self._history(newest))
+        kept = await asyncio.to_thread(overlap_of, old, conversation, first_input)
+        if not kept.turns:
+            return
+        root = newest if kept.turns == len(old.ends) else await self._at(old.ends[kept.turns - 1])
+        if not root:  # the app has just deleted the chat
             return
         if root is newest and any(channel == INTERRUPT for _, channel, _ in root.pending_writes or ()):
             raise RunlogError(
@@ -58,7 +65,8 @@ class OldChat:
                 "The chat has an open interrupt in the graph's own checkpointer. "
                 "Resume it without runlog, with graph.ainvoke(Command(resume=...), config). Then retry this run.",
             )
-        operations = await self._operations(saver, "", root)
+        metadata = cast(CheckpointMetadata, {**root.metadata, _COVERED: kept.covered})
+        operations = await self._operations(saver, "", root._replace(metadata=metadata))
         for namespace in await self._subgraphs():
             saved = await self._newest(namespace)
             while saved and root is not newest and saved.metadata["parents"].get("", "") > root.checkpoint["id"]:
@@ -67,51 +75,27 @@ class OldChat:
                 operations += await self._operations(saver, namespace, saved)
         await store.commit(operations)
 
-    async def _continued(
-        self, newest: CheckpointTuple, conversation: list[Json], first_input: list[Json]
-    ) -> CheckpointTuple | None:
-        """Returns the end of the last old turn that the conversation keeps, or None if it keeps none.
+    async def _history(self, saved: CheckpointTuple | None) -> AsyncIterator[tuple[CheckpointTuple, Any]]:
+        """Yields a checkpoint and its ancestors, each with its messages."""
+        while saved:
+            values = saved.checkpoint["channel_values"]
+            if "messages" in saved.checkpoint["channel_versions"] and "messages" not in values:
+                values = await self._values("", saved)
+            yield saved, values.get("messages", values.get(PREVIOUS))
+            await asyncio.sleep(0)  # a checkpointer in memory never waits, and the lease needs its renewals
+            saved = await self._parent(saved)
 
-        A graph can trim its messages. So if a state has none of an imported chat, an earlier state decides.
-        """
-        was_imported = bool(overlap_of(await self._messages(newest), first_input).covered)
-        shows_old_turns = was_imported or any(one["role"] == "assistant" for one in conversation)
-        saved, ends_turn, is_edited = newest, True, False
-        while True:
-            if ends_turn:
-                overlap = overlap_of(await self._messages(saved), conversation)
-                if overlap.has_replaced:
-                    is_edited = True
-                elif is_edited or overlap.covered or not shows_old_turns:
-                    return saved
-            if not (parent := await self._parent(saved)):
-                break
-            saved, ends_turn = parent, saved.metadata["source"] != "loop"
-        if not is_edited and not was_imported:
-            return newest
-        if saved.parent_config or saved.metadata["source"] == "loop":
-            raise RunlogError(
-                "edit_in_checkpointer",
-                "The conversation replaces an old turn, and the graph's own checkpointer has no state from before it. "
-                "Pass from_checkpointer=False for this chat, so that the graph begins with the conversation alone.",
-            )
-        return None
-
-    async def _messages(self, root: CheckpointTuple) -> Any:
-        values = await self._values("", root)
-        return values.get("messages", values.get(PREVIOUS))
+    async def _at(self, place: RunnableConfig) -> CheckpointTuple | None:
+        config: RunnableConfig = {"configurable": self._settings | place["configurable"]}
+        return await _read(self._checkpointer.aget_tuple, self._checkpointer.get_tuple, config)
 
     async def _parent(self, saved: CheckpointTuple) -> CheckpointTuple | None:
-        if not saved.parent_config:
-            return None
-        config: RunnableConfig = {"configurable": self._settings | saved.parent_config["configurable"]}
-        parent = await _read(self._checkpointer.aget_tuple, self._checkpointer.get_tuple, config)
+        parent = await self._at(saved.parent_config) if saved.parent_config else None
         # A shallow checkpointer returns its only checkpoint for each id.
         return parent if parent and parent.checkpoint["id"] != saved.checkpoint["id"] else None
 
     async def _newest(self, namespace: str) -> CheckpointTuple | None:
-        config: RunnableConfig = {"configurable": self._settings | {"checkpoint_ns": namespace}}
-        return await _read(self._checkpointer.aget_tuple, self._checkpointer.get_tuple, config)
+        return await self._at({"configurable": {"checkpoint_ns": namespace}})
 
     async def _subgraphs(self) -> list[str]:
         """Returns the namespaces of the subgraphs with `checkpointer=True`. The others have the id of a task.
@@ -151,6 +135,12 @@ class OldChat:
         state = (await _read(self._graph.aget_state, self._graph.get_state, config)).values
         computed = {name: value for name, value in state.items() if name in written} if isinstance(state, dict) else {}
         return computed | values
+
+
+async def covered_by_copy(saver: Saver) -> set[str]:
+    """Returns the ids of the imported messages that the newest checkpoint stands for, if it is a copy."""
+    saved = await saver.aget_tuple({"configurable": {"thread_id": saver.store.execution.hold.thread_id}})
+    return {*cast(Json, saved.metadata).get(_COVERED, ())} if saved else set()
 
 
 async def _read(
