@@ -47,10 +47,10 @@ class App:
         self.graph = chain(answer, *nodes, state=State).compile(InMemorySaver())
         self.config = {"configurable": {"thread_id": stage.thread_id}}
 
-    async def chat(self, *texts: str) -> "App":
+    async def chat(self, *texts: str, durability: str = "async") -> "App":
         for text in texts:
             asked = HumanMessage(text, id=f"asked-{len(self.rows)}")
-            state = await self.graph.ainvoke({"messages": [asked]}, self.config)
+            state = await self.graph.ainvoke({"messages": [asked]}, self.config, durability=durability)
             reply = [one for one in state["messages"] if one.type == "ai"][-1]
             for role, one in zip(BOTH, (asked, reply), strict=True):
                 id = one.id if role in self.kept_ids else f"row-{one.id}"
@@ -76,6 +76,35 @@ async def test_an_edit_that_only_deleted_checkpoints_could_show(stage: Stage, la
         del checkpoints[id]
     assert (await app.send(app.rows[:2], "failed")).error.code == "edit_in_checkpointer"
     assert (await app.send(app.rows)).result["heard"] == ["Hi", "Card", last, "New"]
+
+
+@pytest.mark.parametrize("gap", ["no source", "exit", "undecodable"])
+async def test_a_history_with_gaps_goes_on_and_hides_no_edit(stage: Stage, gap: str) -> None:
+    app = await App(stage, ()).chat("Hi", "Card", "Pay", durability="exit" if gap == "exit" else "sync")
+    serde, checkpoints = app.graph.checkpointer.serde, app.graph.checkpointer.storage[stage.thread_id][""]
+    for id, (body, dumped, parent) in checkpoints.items():
+        metadata = serde.loads_typed(dumped)
+        if gap == "no source":
+            del metadata["source"]
+        is_broken = gap == "undecodable" and metadata["step"] == 4
+        checkpoints[id] = (("msgpack", b"\xc1") if is_broken else body, serde.dumps_typed(metadata), parent)
+    for rows in ([], app.rows):
+        assert (await app.send(rows)).result["heard"] == ["Hi", "Card", "Pay", "New"]
+    assert (await app.send(app.rows[:4], "failed")).error.code == "edit_in_checkpointer"
+
+
+async def test_only_a_possible_edit_needs_earlier_checkpoints(stage: Stage) -> None:
+    app = await App(stage, BOTH).chat("Hi", "Card")
+    read = app.graph.checkpointer.get_tuple
+
+    def only_newest(config: Any) -> Any:
+        if read(config).checkpoint["id"] != read(app.config).checkpoint["id"]:
+            raise ConnectionError("the database is down")
+        return read(app.config)
+
+    app.graph.checkpointer.get_tuple = only_newest
+    assert (await app.send(app.rows)).result["heard"] == ["Hi", "Card", "New"]
+    assert "the database is down" in str((await app.send(app.rows[:2], "failed")).error)
 
 
 @with_any_ids

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
+from pickle import UnpicklingError
 from typing import Any, TypeVar, cast
 
 from langchain_core.runnables import RunnableConfig
@@ -14,7 +15,7 @@ from .._cluster._history import has_deleted_runs, read_first_messages
 from .._errors import RunlogError
 from .._events import Json
 from ._format import Operation
-from ._old_turns import read_turns
+from ._old_turns import read_turns, said_in
 from ._overlap import overlap_of
 from ._private import ERROR, INTERRUPT, PREVIOUS, RESUME
 from ._saver import Saver
@@ -23,6 +24,7 @@ T = TypeVar("T")
 
 _FIRST_CHECKPOINTS = {"step": -1}  # each namespace has one
 _COVERED = "runlog_covered"  # in the metadata of the copy
+_UNDECODABLE = (AttributeError, ImportError, TypeError, UnpicklingError, ValueError)  # an outage must fail the run
 
 
 class OldChat:
@@ -52,7 +54,7 @@ class OldChat:
         if not (newest := await self._newest("")):
             return
         first_input = await read_first_messages(store.execution.nodes, hold.thread_id, hold.patience)
-        old = await read_turns(self._history(newest))
+        old = await read_turns(self._history(newest, conversation))
         kept = await asyncio.to_thread(overlap_of, old, conversation, first_input)
         if not kept.turns:
             return
@@ -75,15 +77,26 @@ class OldChat:
                 operations += await self._operations(saver, namespace, saved)
         await store.commit(operations)
 
-    async def _history(self, saved: CheckpointTuple | None) -> AsyncIterator[tuple[CheckpointTuple, Any]]:
-        """Yields a checkpoint and its ancestors, each with its messages."""
-        while saved:
-            values = saved.checkpoint["channel_values"]
-            if "messages" in saved.checkpoint["channel_versions"] and "messages" not in values:
-                values = await self._values("", saved)
-            yield saved, values.get("messages", values.get(PREVIOUS))
-            await asyncio.sleep(0)  # a checkpointer in memory never waits, and the lease needs its renewals
-            saved = await self._parent(saved)
+    async def _history(
+        self, saved: CheckpointTuple, conversation: list[Json]
+    ) -> AsyncIterator[tuple[CheckpointTuple, Any]]:
+        """Yields a checkpoint with its messages. Its ancestors follow, unless an id shows that nothing was edited."""
+        messages = await self._messages(saved)
+        yield saved, messages
+        stored, shown = said_in(messages), said_in(conversation[:-1])
+        if stored and shown and stored[-1].id == shown[-1].id:
+            return
+        with suppress(*_UNDECODABLE):  # the history ends there, as if it were pruned
+            while parent := await self._parent(saved):
+                yield parent, await self._messages(parent)
+                await asyncio.sleep(0)  # a checkpointer in memory never waits, and the lease needs its renewals
+                saved = parent
+
+    async def _messages(self, saved: CheckpointTuple) -> Any:
+        values = saved.checkpoint["channel_values"]
+        if "messages" in saved.checkpoint["channel_versions"] and "messages" not in values:
+            values = await self._values("", saved)
+        return values.get("messages", values.get(PREVIOUS))
 
     async def _at(self, place: RunnableConfig) -> CheckpointTuple | None:
         config: RunnableConfig = {"configurable": self._settings | place["configurable"]}

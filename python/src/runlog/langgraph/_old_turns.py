@@ -63,9 +63,9 @@ async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) ->
     async for parent, value in checkpoints:
         before = [final.setdefault(one.id, one) if one.id else one for one in said_in(value)]
         turns[-1].added[:0] = _added(before, state)
-        if saved.metadata["source"] == "update":
+        if not _has_known_inputs(saved, parent):
             turns[-1].inputs.update(one.text for one in turns[-1].added)
-        if saved.metadata["source"] != "loop":
+        if saved.metadata.get("source", "loop") != "loop":
             turns.append(_Turn(parent.config))
         turns[-1].inputs.update(_inputs_of(parent))
         saved, state = parent, before
@@ -76,7 +76,7 @@ async def read_turns(checkpoints: AsyncIterator[tuple[CheckpointTuple, Any]]) ->
     if newest and newest[-1].id:  # the graph has taken back what came after its last message
         ids = {one.id for one in newest}
         messages = messages[: max((at for at, one in enumerate(messages, 1) if one.id in ids), default=None)]
-    is_complete = not saved.parent_config and saved.metadata["source"] != "loop"
+    is_complete = not saved.parent_config and saved.metadata.get("source", "loop") != "loop"
     return OldTurns(messages, [turn.end for turn in turns], is_complete)
 
 
@@ -109,9 +109,15 @@ def _added(before: list[Said], after: list[Said]) -> list[Said]:
     return after[known:]
 
 
+def _has_known_inputs(saved: CheckpointTuple, parent: CheckpointTuple) -> bool:
+    """Reports whether the parent shows what the app has passed since. `durability="exit"` skips that checkpoint."""
+    steps = saved.metadata.get("step", 0) - parent.metadata.get("step", 0)
+    return steps <= 1 and saved.metadata.get("source") not in ("update", None)
+
+
 def _inputs_of(saved: CheckpointTuple) -> Iterator[str]:
     """Yields the texts that the app has passed at a checkpoint, as an input or to resume an interrupt."""
-    if saved.metadata["source"] == "input":
+    if saved.metadata.get("source") == "input":
         yield from _texts_in(saved.checkpoint["channel_values"].get(START))
     yield from {*_texts_in([value for _, channel, value in saved.pending_writes or () if channel == RESUME])}
 

@@ -77,7 +77,7 @@ class Saver(BaseCheckpointSaver[int]):
                 if operation[:3] == ["checkpoint", hold.thread_id, namespace]:
                     metadata = self.load(operation[5])[1]
                     step = int(metadata["step"])
-                    if metadata["source"] == "input":
+                    if metadata.get("source") == "input":
                         return step
         return step
 
