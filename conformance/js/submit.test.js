@@ -19,6 +19,12 @@ after(() => cluster.stop());
 const client = (/** @type {string} */ access) => runlog(cluster.urls, { access, tenant: "shop", fetch: cluster.fetch });
 const said = (/** @type {string} */ id, content = id) => ({ id, role: "user", content });
 
+/** @param {string} runId */
+async function deleteRun(runId) {
+  const headers = { Authorization: `Bearer ${key}` };
+  assert.ok((await cluster.fetch(`${cluster.urls[0]}/v1/runs/shop:${runId.replace(/^shop:/, "")}`, { method: "DELETE", headers })).ok);
+}
+
 /** @param {import("node:test").TestContext} t @param {object} [runs] of the ticket */
 async function start(t, runs) {
   const threadId = crypto.randomUUID(), host = client(key), page = client(await host.ticket([{ may: ["read", "create"], thread: threadId, runs }]));
@@ -100,9 +106,17 @@ it("an edit counts after the deletion of the last run that the tab has shown", a
   const { serve, say } = await start(t);
   serve();
   const a = await say([said("a")]), b = await say([...a.messages, said("card")]), c = await say([...b.messages, said("c")]);
-  const headers = { Authorization: `Bearer ${key}` };
-  assert.ok((await cluster.fetch(`${cluster.urls[0]}/v1/runs/shop:${c.shownRunId.replace(/^shop:/, "")}`, { method: "DELETE", headers })).ok);
+  await deleteRun(c.shownRunId);
   assert.equal((await say([...a.messages, said("edit")], c.shownRunId)).asked, "a,edit");
+});
+
+it("a stale tab replaces nothing after the deletion of its message without a reply", async (t) => {
+  const { serve, say } = await start(t);
+  serve((run) => (run.messages.at(-1).id === "c" ? undefined : invoke(run, chat, { adapter: scripted() })));
+  const a = await say([said("a")]), c = await say([...a.messages, said("c")]);
+  for (const id of ["d", "e"]) await say([said(id)]);
+  await deleteRun(c.shownRunId);
+  assert.match((await say([...c.messages, said("new")], c.shownRunId)).asked, /d,e,.*new$/);
 });
 
 it("an edit leaves the approval of an earlier turn open", async (t) => {

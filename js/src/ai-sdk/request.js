@@ -1,6 +1,6 @@
 // What a request of a chat asks the log for.
 import { askAsAllowed } from "../client/ask.js";
-import { cancelsOf, tryQueuedEdit } from "../client/replace.js";
+import { askClosing, cancelAhead, cancelBehind, cancelsOf, replacedBy, tryQueuedEdit } from "../client/replace.js";
 import { placeAfter } from "../cluster/branches.js";
 import { copiesOf } from "../cluster/copies.js";
 import { readBranch, readThread } from "../cluster/history.js";
@@ -102,9 +102,13 @@ async function sendQuestion(log, request) {
   const waiting = queued.find((run) => run.messages.some(({ id }) => id === last.id));
   if (waiting) {
     const logged = waiting.messages.find(({ id }) => id === last.id);
-    if (markOf(logged).answerId === chosenIds.get(last) && JSON.stringify(logged?.content) === JSON.stringify(fromQuestion(last).content)) return waiting.runId;
-    const asked = await tryQueuedEdit(thread, waiting, fromQuestion(last), (messages, place) => ask(log, request, { messages }, place));
-    if (asked) return asked;
+    const isRepeated = markOf(logged).answerId === chosenIds.get(last) && JSON.stringify(logged?.content) === JSON.stringify(fromQuestion(last).content);
+    const asked = isRepeated ? waiting.runId : await tryQueuedEdit(thread, waiting, fromQuestion(last), (messages, place) => ask(log, request, { messages }, place));
+    if (asked) {
+      await cancelReplaced(log, request, asked); // the first request may have failed before that
+      return asked;
+    }
+    await cancelBehind(log, thread, waiting, request.signal);
     await cancel(log, waiting.runId, request.signal); // the user has edited the question before its turn
     return sendQuestion(log, request);
   }
@@ -123,8 +127,21 @@ async function sendQuestion(log, request) {
   const row = before.at(-1), posted = request.shown?.findLast(({ id }) => id === row?.id);
   if (posted && row.role === "assistant" && !rewrite.logged.includes(row)) added.splice(-1, 0, ...withRowVersion(outputsOf(row, posted), thread));
   const appended = canQueue && branch === newest ? { onBusy: /** @type {const} */ ("enqueue") } : placeAfter(branch);
-  const interrupts = [...new Set([...newest.interrupts, ...branch.interrupts])];
-  return ask(log, request, { messages: added, resume: cancelsOf(interrupts) }, { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) });
+  const options = { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) };
+  const dismissed = [...newest.interrupts, ...branch.interrupts], replaced = replacedBy(place ?? placeAfter(branch), branch, dismissed);
+  const runId = await askClosing(log, thread, { replaced, dismissed, signal: request.signal }, (resume) => ask(log, request, { messages: added, resume }, options));
+  if (place || branch !== newest) await cancelReplaced(log, request, runId);
+  return runId;
+}
+
+/**
+ * cancelReplaced cancels the runs that an edit replaces, unless the app lets them finish.
+ * @param {Client} log
+ * @param {ChatRequest} request
+ * @param {string} runId of the edit
+ */
+async function cancelReplaced(log, { chatId, asking, signal }, runId) {
+  if (asking?.onBusy === "interrupt") await cancelAhead(log, { runId, threadId: chatId }, signal);
 }
 
 /**

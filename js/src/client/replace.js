@@ -1,7 +1,10 @@
 // What an edit does to the runs and the interrupts that it replaces. `submit` and the adapter of the AI SDK share these rules.
 import { readThread } from "../cluster/history.js";
+import { changesLevel } from "../cluster/level.js";
+import { runPath } from "../cluster/nodes.js";
 import { fallback } from "../error.js";
 /** @import { AskOptions, Branch, Client, Json, Thread } from "../types.js" */
+/** @import { Place } from "../cluster/branches.js" */
 
 /**
  * tryQueuedEdit sends the edit of a queued message in a form that a busy thread rejects. So a repeated key returns its run, and an
@@ -22,21 +25,80 @@ export function tryQueuedEdit({ runs, queued = [] }, waiting, edited, ask) {
 }
 
 /**
- * cancelAhead cancels the runs for which a queued run waits. It begins with the newest, so that none of them gets its turn meanwhile.
+ * cancelBehind removes the messages that follow a queued run. It begins with the newest, so that none of them gets its turn meanwhile.
+ * @param {Client} log
+ * @param {Thread} thread
+ * @param {NonNullable<Thread["queued"]>[number]} waiting
+ * @param {AbortSignal} [signal]
+ */
+export async function cancelBehind(log, { queued = [] }, waiting, signal) {
+  for (const { runId, messages } of queued.slice(queued.indexOf(waiting) + 1).reverse()) {
+    if (messages.length > 0) await log.cancel(runId, { signal });
+  }
+}
+
+/**
+ * cancelAhead cancels the runs that a queued edit replaces, the newest first. For any other run, it does nothing.
+ * `onBusy: "interrupt"` is not enough: a ticket can turn it into `enqueue`, and it lets the approvals of those runs reopen.
  * @param {Client} log
  * @param {{ runId: string, threadId: string }} run
  * @param {AbortSignal} [signal]
  */
 export async function cancelAhead(log, { runId, threadId }, signal) {
   const { activeRun, queued = [] } = await readThread(log._nodes, log._tenant.inCluster(threadId), { signal });
-  const at = queued.findIndex((run) => run.runId === log._tenant.inCluster(runId));
-  if (at < 0) return;
-  for (const run of [activeRun, ...queued.slice(0, at)].reverse()) {
-    if (run && !run.cancelRequested) await log.cancel(run.runId, { signal });
+  const edit = queued.find((run) => run.runId === log._tenant.inCluster(runId));
+  if (!edit?.parentRunId) return;
+  for (const run of [activeRun, ...queued.slice(0, queued.indexOf(edit))].reverse()) {
+    if (!run || run.runId === edit.parentRunId) return;
+    await cancelWithInterrupts(log, run.runId, signal);
   }
 }
 
-/** cancelsOf returns the `resume` that closes interrupts, so that nobody can approve a replaced call. @param {Branch["interrupts"]} interrupts */
+/**
+ * replacedBy returns the interrupts whose turns a run at some place of a branch does not follow.
+ * @param {Place} place
+ * @param {Branch} branch
+ * @param {Branch["interrupts"]} interrupts
+ */
+export function replacedBy(place, { runIds }, interrupts) {
+  const kept = "parentRunId" in place ? runIds.slice(0, runIds.indexOf(place.parentRunId) + 1) : [];
+  return interrupts.filter(({ runId }) => !kept.includes(runId));
+}
+
+/**
+ * askClosing creates a run, and closes interrupts. What its `resume` cancels reopens if the run fails or is stopped. So the
+ * interrupts of replaced turns are cancelled before, with their own runs.
+ * @template T
+ * @param {Client} log
+ * @param {Thread} thread
+ * @param {{ replaced: Branch["interrupts"], dismissed: Branch["interrupts"], signal?: AbortSignal }} closing
+ * @param {(resume: Json[] | undefined) => Promise<T>} ask
+ * @returns {Promise<T>}
+ */
+export async function askClosing(log, thread, { replaced, dismissed, signal }, ask) {
+  const all = [...new Set([...replaced, ...dismissed])], pending = replaced.filter(({ status }) => status === "pending");
+  const isChild = Boolean(thread.runs[0]?.callerRunId); // its call goes on only through `resume`
+  if (pending.length === 0 || isChild || !(await log._level.has(changesLevel, signal))) return ask(cancelsOf(all));
+
+  // An unknown interrupt creates no run. So a repeated key returns its run, and an invalid request fails, before anything is cancelled.
+  const repeated = await ask([{ interruptId: crypto.randomUUID(), status: "cancelled" }]).catch(fallback(undefined, "interrupt_not_pending"));
+  if (repeated) return repeated;
+  for (const runId of new Set(pending.map(({ runId }) => runId))) await cancelWithInterrupts(log, runId, signal);
+  return ask(cancelsOf(all.filter((interrupt) => !pending.includes(interrupt))));
+}
+
+/**
+ * cancelWithInterrupts cancels a run so that no approval can continue its work. An older cluster only cancels the run.
+ * @param {Client} log
+ * @param {string} runId in the cluster
+ * @param {AbortSignal} [signal]
+ */
+async function cancelWithInterrupts({ _nodes: nodes, _level: level }, runId, signal) {
+  const json = (await level.has(changesLevel, signal)) ? { questions: true } : {};
+  await nodes.json(runPath(runId, "/cancel"), { method: "POST", json, signal }).catch(fallback(null, "run_ended"));
+}
+
+/** cancelsOf returns the `resume` that cancels the open interrupts. @param {Branch["interrupts"]} interrupts */
 export function cancelsOf(interrupts) {
   const open = interrupts.filter(({ status }) => status === "pending" || status === "expired");
   return open.length > 0 ? open.map(({ interruptId }) => ({ interruptId, status: "cancelled" })) : undefined;

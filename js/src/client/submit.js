@@ -5,7 +5,7 @@ import { asSent, readBranch, readThread } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { fallback } from "../error.js";
 import { askAsAllowed } from "./ask.js";
-import { cancelAhead, cancelsOf, tryQueuedEdit } from "./replace.js";
+import { askClosing, cancelAhead, cancelBehind, replacedBy, tryQueuedEdit } from "./replace.js";
 /** @import { Branch, Client, Json, Nodes, Thread } from "../types.js" */
 
 /**
@@ -43,9 +43,14 @@ export async function submit(log, input, given) {
   const waiting = queued.find(({ messages }) => has(messages, last));
   if (waiting) {
     const isRepeated = waiting.messages.some(({ id, content }) => id === last.id && JSON.stringify(content) === JSON.stringify(last.content));
-    if (isRepeated) return tenant.received({ runId: waiting.runId, threadId: thread.threadId });
-    const asked = await tryQueuedEdit(thread, waiting, last, (messages, place) => log.ask({ ...input, messages, resume: undefined }, { ...options, ...place }));
-    if (asked) return asked;
+    const asked = isRepeated
+      ? tenant.received({ runId: waiting.runId, threadId: thread.threadId })
+      : await tryQueuedEdit(thread, waiting, last, (messages, place) => log.ask({ ...input, messages, resume: undefined }, { ...options, ...place }));
+    if (asked) {
+      await cancelAhead(log, asked, signal); // the first request may have failed before that
+      return asked;
+    }
+    await cancelBehind(log, thread, waiting, signal);
     await log.cancel(waiting.runId, { signal }); // the user has edited the message before its turn
     return submit(log, input, given);
   }
@@ -57,11 +62,11 @@ export async function submit(log, input, given) {
   const { branch, at } = cut, kept = branch.messages.slice(0, at);
   const { place, lacking } = at < branch.messages.length ? await placeFor(nodes, thread, branch, kept) : { place: placeAfter(branch), lacking: [] };
   const messages = [...lacking, ...without(said, kept)];
-  const keptRuns = "parentRunId" in place ? branch.runIds.slice(0, branch.runIds.indexOf(place.parentRunId) + 1) : [];
-  const dismissed = new Set(input.resume?.map(({ interruptId }) => interruptId));
-  const resume = cancelsOf(newest.interrupts.filter(({ runId, interruptId }) => !keptRuns.includes(runId) || dismissed.has(interruptId)));
-  const run = await askAsAllowed(log, { ...input, messages, resume }, { ...options, ...place, onBusy: "interrupt" });
-  if (thread.activeRun) await cancelAhead(log, run, signal); // a ticket can turn `interrupt` into `enqueue`
+  const replaced = replacedBy(place, branch, newest.interrupts);
+  const dismissed = newest.interrupts.filter((asked) => input.resume?.some(({ interruptId }) => interruptId === asked.interruptId));
+  const run = await askClosing(log, thread, { replaced, dismissed, signal },
+    (resume) => askAsAllowed(log, { ...input, messages, resume }, { ...options, ...place, onBusy: "interrupt" }));
+  await cancelAhead(log, run, signal);
   return run;
 }
 
@@ -104,8 +109,9 @@ function cutAtEdit(branch, { said, resumes }) {
  */
 async function cutOfList(nodes, thread, newest, page) {
   const { said, turn, shownRunId } = page;
-  // If the shown run is deleted, a list that ends with a logged turn was cut, too.
-  const shown = shownRunId && (await shownBranch(nodes, thread, newest, shownRunId).catch(fallback(newest, "run_not_found", "run_deleted")));
+  // If the shown run is deleted, a list that ends with a logged turn was cut, too. But an earlier message without a reply can be that run's own.
+  const ifDeleted = said.length === 1 ? newest : undefined;
+  const shown = shownRunId && (await shownBranch(nodes, thread, newest, shownRunId).catch(fallback(ifDeleted, "run_not_found", "run_deleted")));
   if (!shown || !shown.messages.some(isUser)) return undefined;
   const [question, ...answer] = lastTurnOf(shown.messages);
   if (has(said.slice(0, -1), question) || newest.messages.findLast(isUser)?.id === said.at(-2)?.id) {

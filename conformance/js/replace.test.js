@@ -1,0 +1,146 @@
+// What an edit does to the runs and the approvals that it replaces. `submit` and `chatResponse` have the same rules.
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { runlog } from "@runlog/client";
+import { chatResponse } from "@runlog/client/ai-sdk";
+import { startCluster, until } from "../../js/tests/stage.js";
+import { gate } from "./chats.js";
+
+/** @type {import("../../js/tests/stage.js").Cluster} */
+let cluster;
+let key = "";
+before(async () => {
+  cluster = await startCluster({ secure: true, single: true });
+  key = cluster.key("--tenant", "shop", "--may", "read,write,create,delete");
+});
+after(() => cluster.stop());
+
+/** @typedef {(log: import("@runlog/client").Runlog, threadId: string, message: { id: string, text: string }, options: object) => Promise<unknown>} Send */
+
+/** @type {Record<string, Send>} */
+const senders = {
+  submit: (log, threadId, { id, text }, options) => log.submit({ messages: [{ id, role: "user", content: text }] }, { threadId, ...options }),
+  async chatResponse(log, threadId, { id, text }, options) {
+    const response = await chatResponse(log, { id: threadId, message: { id, role: "user", parts: [{ type: "text", text }] } }, { answerId: `to ${text}`, ...options });
+    assert.equal(response.status, 200);
+    await response.body?.cancel();
+  },
+};
+
+/** @param {import("node:test").TestContext} t @param {Send} send @param {object} [runs] of the ticket */
+async function start(t, send, runs) {
+  const threadId = crypto.randomUUID(), host = runlog(cluster.urls, { access: key, tenant: "shop", fetch: cluster.fetch });
+  const access = await host.ticket([{ may: ["read", "create"], thread: threadId, runs }]);
+  const network = { rejectsCancels: false }, paying = gate(), paid = gate();
+  /** @type {typeof cluster.fetch} */
+  const fetch = (url, init) => cluster.fetch(url, network.rejectsCancels && String(url).endsWith("/cancel") ? { ...init, body: "{" } : init);
+  const page = runlog(cluster.urls, { access, tenant: "shop", fetch }), thread = () => page.thread(threadId);
+  t.after(() => (paid.open(), host.close()));
+  /** @param {any} run */
+  async function agent(run) {
+    const text = run.messages.at(-1).content;
+    if (text === "fail") throw new Error("the model is down");
+    if (run.input.messages?.length) return run.interrupt(text, { reason: "approval" });
+    paying.open();
+    await paid(); // a step would end at the cancel
+    throw new Error("the payment was cut off");
+  }
+  return {
+    host, page, network, paid, thread,
+    serve: () => void host.serve(agent, { prefix: threadId, onEnd() {} }),
+    /** @type {(id: string, text: string, options?: object) => Promise<unknown>} */
+    say: (id, text, options = {}) => send(page, threadId, { id, text }, options),
+    /** @param {string} interruptId */
+    async approve(interruptId) {
+      await host.ask({ resume: [{ interruptId, status: "resolved", payload: { approved: true } }] }, { threadId });
+      await paying();
+    },
+    /** pending returns the open approvals after all runs have ended. */
+    pending: () => until("the end of all runs", async () => {
+      const { activeRun, interrupts } = await thread();
+      return activeRun ? undefined : interrupts.filter(({ status }) => status === "pending").map(({ interruptId }) => interruptId);
+    }),
+  };
+}
+
+for (const [name, send] of Object.entries(senders)) {
+  for (const runs of [undefined, { onBusy: "enqueue" }]) {
+    describe(`${name}${runs ? " with a ticket that enqueues" : ""}`, () => {
+      /** @param {import("node:test").TestContext} t */
+      async function asked(t) {
+        const chat = await start(t, send, runs);
+        chat.serve();
+        await chat.say("a", "900");
+        assert.deepEqual(await chat.pending(), ["900"]);
+        return chat;
+      }
+
+      it("a replaced approval stays closed if the edit fails", async (t) => {
+        const { say, pending } = await asked(t);
+        await say("a", "fail");
+        assert.deepEqual(await pending(), []);
+      });
+
+      for (const stops of [false, true]) {
+        it(`an edit does not reopen a given approval${stops ? ", also if it is stopped before its turn" : ""}`, async (t) => {
+          const { page, thread, say, approve, paid, pending } = await asked(t);
+          await approve("900");
+          await say("a", "90");
+          const [edit] = (await thread()).runs;
+          assert.equal(edit.wait?.for, "thread");
+          if (stops) await page.cancel(edit.runId);
+          paid.open();
+          assert.deepEqual(await pending(), stops ? [] : ["90"]);
+        });
+      }
+
+      it("an edit does not reopen an approval whose run waits for a host", async (t) => {
+        const { host, thread, say, pending } = await asked(t), { threadId } = await thread();
+        await host.ask({ resume: [{ interruptId: "900", status: "resolved", payload: { approved: true } }] }, { threadId, agent: "absent" });
+        await say("a", "fail");
+        assert.deepEqual(await pending(), []);
+      });
+
+      it("a repeated or rejected edit closes no approval", async (t) => {
+        const { say, pending } = await asked(t);
+        await say("a", "90", { key: "edit" });
+        await pending();
+        await say("a", "90", { key: "edit" });
+        await assert.rejects(say("a", "9", { limit: "none" }), TypeError);
+        assert.deepEqual(await pending(), ["90"]);
+      });
+
+      it("an edit of a queued message removes the later ones, and nothing else", async (t) => {
+        const { page, say, thread } = await start(t, send, runs);
+        const queue = (/** @type {string} */ id, text = id) => say(id, text, { key: text, ...(name === "chatResponse" && { onBusy: "enqueue" }) });
+        for (const id of ["a", "kept", "b", "c"]) await queue(id);
+        const { threadId, activeRun } = await thread();
+        await page.ask({ state: "a job" }, { threadId, onBusy: "enqueue" });
+        for (const [id, text] of [["b", "90"], ["d"], ["b", "90"], ["b"]]) await queue(id, text);
+        const now = await thread();
+        assert.deepEqual(now.queued?.map(({ messages }) => messages[0]?.content), ["kept", undefined, "90", "d"]);
+        assert.equal(now.activeRun?.runId, activeRun?.runId);
+      });
+    });
+  }
+
+  it(`${name}: a repeated edit cancels what the first request has left running`, async (t) => {
+    const { say, thread, network } = await start(t, send, { onBusy: "enqueue" });
+    await say("a", "900");
+    network.rejectsCancels = true;
+    await assert.rejects(say("a", "90", { key: "edit" }));
+    network.rejectsCancels = false;
+    await say("a", "90", { key: "edit", ...(name === "chatResponse" && { answerId: "another" }) });
+    assert.deepEqual((await thread()).runs.map(({ status }) => status === "cancelled"), [false, true]);
+  });
+
+  it(`${name}: an edit that a busy thread rejects closes no approval`, async (t) => {
+    const { page, serve, say, thread, pending } = await start(t, send, { onBusy: "reject" });
+    serve();
+    await say("a", "900");
+    await pending();
+    await page.ask({}, { threadId: (await thread()).threadId, agent: "absent" });
+    await assert.rejects(say("a", "90"), { code: "thread_busy" });
+    assert.equal((await thread()).interrupts[0].status, "pending");
+  });
+}
