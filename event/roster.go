@@ -44,6 +44,7 @@ const (
 	LevelLifetimes Level = 13
 	// LevelConversations adds the [Review] of answers. From this level on, an open run cannot replace a call that is approved.
 	// The prompts and summaries of runs that begin at this level weigh files and reasoning.
+	// An interrupt that an edit has cancelled does not open again.
 	// It also adds the kind 210, a [CompressedAppend].
 	LevelConversations Level = 14
 	// LevelCurrent is the highest level that this build can apply.

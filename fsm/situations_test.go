@@ -69,7 +69,41 @@ func situations(t tb) []situation {
 	reviewedList := batch(t, "later", listsCalls)
 	reviewedList.Events[0].Header.CallsReview = 1
 
+	cancels := ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"cancelled"}]}}`))
+	failsAfter := func(parent event.RunID, input *event.Event) commands {
+		return commands{
+			batch(t, "first", inThread("first"), finished), batch(t, "elsewhere", started, finished), ask("asker", "q"),
+			event.CreateRun{Run: "edit", Thread: "t", Parent: parent, Started: input}, batch(t, "edit", failed), approval,
+		}
+	}
+
 	return []situation{{
+		name:     "an edit cancels an interrupt and fails",
+		commands: failsAfter("first", cancels),
+		want:     event.CodeInterruptNotPending, since: event.LevelConversations, before: "waits for host",
+	}, {
+		name:     "an edit of the first turn cancels an interrupt and fails",
+		commands: failsAfter("edit", cancels),
+		want:     event.CodeInterruptNotPending, since: event.LevelConversations, before: "waits for host",
+	}, {
+		name:     "the next turn cancels an interrupt and fails",
+		commands: failsAfter("asker", cancels),
+		want:     "waits for host",
+	}, {
+		name:     "a run with a parent in another thread cancels an interrupt and fails",
+		commands: failsAfter("elsewhere", cancels),
+		want:     "waits for host",
+	}, {
+		name:     "another branch approves and fails",
+		commands: failsAfter("first", approves("q")),
+		want:     "waits for host",
+	}, {
+		name: "an edit cancels the interrupt of a child and fails",
+		commands: slices.Concat(childAsks, commands{
+			event.CreateRun{Run: "edit", Thread: thread, Parent: "edit", Started: cancels}, batch(t, "edit", failed), answerAgain,
+		}),
+		want: "waits for host",
+	}, {
 		name:     "an open turn has started the call of an approval again",
 		commands: slices.Concat(laterTurn, commands{batch(t, "later", startsCall), approval}),
 		want:     event.CodeInterruptNotPending, since: event.LevelConversations, before: "waits for host",
@@ -124,7 +158,7 @@ func situations(t tb) []situation {
 		name: "the question of a child still expects an approval when it opens again",
 		commands: slices.Concat(running, commands{
 			event.CreateRun{Run: child, Thread: thread, Started: begins, Caller: "main", CallerEpoch: 1}, batch(t, child, asksForApproval),
-			event.CreateRun{Run: "answer", Thread: thread, Started: ptr(ev(t, `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"q","status":"cancelled"}]}}`))},
+			event.CreateRun{Run: "answer", Thread: thread, Started: cancels},
 			batch(t, "answer", failed), answerAgain,
 		}),
 		want: event.CodeInvalidEvent, since: event.LevelLifetimes, before: "waits for host",

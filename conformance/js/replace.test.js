@@ -46,7 +46,7 @@ async function start(t, send, runs) {
     throw new Error("the payment was cut off");
   }
   return {
-    host, page, network, paid, thread,
+    host, page, network, paid, thread, threadId,
     serve: () => void host.serve(agent, { prefix: threadId, onEnd() {} }),
     /** @type {(id: string, text: string, options?: object) => Promise<unknown>} */
     say: (id, text, options = {}) => send(page, threadId, { id, text }, options),
@@ -95,7 +95,7 @@ for (const [name, send] of Object.entries(senders)) {
       }
 
       it("an edit does not reopen an approval whose run waits for a host", async (t) => {
-        const { host, thread, say, pending } = await asked(t), { threadId } = await thread();
+        const { host, threadId, say, pending } = await asked(t);
         await host.ask({ resume: [{ interruptId: "900", status: "resolved", payload: { approved: true } }] }, { threadId, agent: "absent" });
         await say("a", "fail");
         assert.deepEqual(await pending(), []);
@@ -132,6 +132,24 @@ for (const [name, send] of Object.entries(senders)) {
     network.rejectsCancels = false;
     await say("a", "90", { key: "edit", ...(name === "chatResponse" && { answerId: "another" }) });
     assert.deepEqual((await thread()).runs.map(({ status }) => status === "cancelled"), [false, true]);
+  });
+
+  it(`${name}: an edit of an approval request keeps the settings of its run`, async (t) => {
+    const { host, threadId, serve, say, thread, pending } = await start(t, send);
+    serve();
+    await send(host, threadId, { id: "a", text: "900" }, { limit: { key: "payments", max: 1 } });
+    await pending();
+    await say("a", "90");
+    await pending();
+    const [edit, first] = (await thread()).runs;
+    assert.ok(first.limit);
+    assert.deepEqual(edit.limit, first.limit);
+  });
+
+  it(`${name}: a queued message that is sent again removes no other`, async (t) => {
+    const { say, thread } = await start(t, send);
+    for (const id of ["a", "b", "c", "b"]) await say(id, id, name === "chatResponse" ? { onBusy: "enqueue", answerId: crypto.randomUUID() } : {});
+    assert.deepEqual((await thread()).queued?.map(({ messages }) => messages[0].content).sort(), ["b", "c"]);
   });
 
   it(`${name}: an edit that a busy thread rejects closes no approval`, async (t) => {

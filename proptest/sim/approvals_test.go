@@ -40,6 +40,7 @@ func situationsOfApprovals() (all []situation) {
 		"an interrupt is replaced":             event.AskedByKey,
 		"an open turn meets an approval":       "needs another id",
 		"a snapshot meets an approval":         "may not change its call",
+		"an edit is stopped":                   "is stopped",
 	} {
 		all = append(all, situation{name, func(h *history) bool {
 			return slices.ContainsFunc(h.lines, func(l line) bool { return strings.Contains(l.text, text) })
@@ -101,15 +102,39 @@ func (s *simulation) approveRefunds(thread event.ThreadID) {
 		if i.RunID == listed[0].RunID {
 			age = "the newest"
 		}
-		if pick(d, true, false, false) {
+		replaced := false
+		switch pick(d, "rewrite", "rewrite", "edit", "", "", "") {
+		case "rewrite":
 			s.rewriteCall(d, i)
+		case "edit":
+			replaced = s.editAndStop(i)
 		}
 		err := s.sendRefundInput(d, thread, refundInput{InterruptID: i.InterruptID, Seen: i.ToolCall.Arguments, Resume: []map[string]any{{
 			"interruptId": i.InterruptID, "status": "resolved", "payload": true, "metadata": map[string]any{event.AskedByKey: i.RunID},
 		}}})
 		s.note(thread, fmt.Sprintf("staff approve %s of %s interrupt: %s", i.ToolCall.Arguments, age, verdict(err)), nil)
 		s.expect(thread, err, event.ErrInterruptNotPending)
+		if replaced && err == nil {
+			s.locked(func() {
+				s.breaks("nobody approves what an edit has replaced", thread, "staff approve the call of %s", i.RunID)
+			})
+		}
 	}
+}
+
+// editAndStop begins a branch that cancels an interrupt, and stops it. It reports whether the interrupt was still pending.
+func (s *simulation) editAndStop(i event.ListedInterrupt) bool {
+	run := event.RunID(fmt.Sprint("edit", s.words.Add(1)))
+	n := client.NewRun{RunID: run, ThreadID: i.ThreadID, NewBranch: true, Agent: "unserved", KeepWaiting: true}
+	n.Input, _ = json.Marshal(refundInput{Resume: []map[string]any{{"interruptId": i.InterruptID, "status": "cancelled"}}}) // it is plain data
+	_, err := s.client.CreateRun(s.ctx, n)
+	if s.expect(i.ThreadID, err, event.ErrInterruptNotPending); err != nil {
+		return false
+	}
+	_, err = s.client.Cancel(s.ctx, run, "", 0)
+	s.expect(i.ThreadID, err, event.ErrRunEnded)
+	s.note(i.ThreadID, fmt.Sprintf("%s replaces %s, and is stopped", run, i.RunID), nil)
+	return true
 }
 
 // rewriteCall begins a turn whose snapshot changes the call of an interrupt. The snapshot is on its way when rewriteCall returns.

@@ -62,3 +62,21 @@ func closeForGood(tx *transaction, r *stored.Run) (closed bool, err error) {
 	}
 	return closed, nil
 }
+
+// replacesAsker reports whether r has cancelled an interrupt, and branches off before the run that asked. Nobody may approve what
+// such an edit has replaced. The interrupt of a child must still open again, because its call can only go on with it.
+func replacesAsker(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
+	switch {
+	case tx.level < event.LevelConversations, i.Status != event.InterruptCancelled:
+		return false, nil
+	case r.Parent == "", r.Dispatch.OrZero().Caller != "":
+		return false, nil
+	case r.Parent == r.ID: // its branch has no earlier run
+		return true, nil
+	}
+	parent, gone, err := existingRun(tx, r.Parent)
+	if gone != nil || err != nil {
+		return false, err
+	}
+	return parent.Thread == r.Thread && createdBefore(parent.SID, i.AskedBy), nil
+}

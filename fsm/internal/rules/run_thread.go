@@ -225,7 +225,7 @@ func noteDialogue(tx *transaction, r *stored.Run, first event.Offset, events []e
 
 // giveBackAnswers makes the interrupts that a run answered pending again, because the run did not succeed.
 // After a cleanup they stay answered, because another answer would build on things that are gone. They also stay after
-// [cancelWithQuestions].
+// [cancelWithQuestions], and if the run [replacesAsker].
 func giveBackAnswers(tx *transaction, r *stored.Run) error {
 	if !state.GivesBackAnswers(r) {
 		return nil
@@ -246,7 +246,11 @@ func giveBackAnswers(tx *transaction, r *stored.Run) error {
 	}
 	for _, id := range stored.SortedKeys(answered) {
 		i := *answered[id]
-		if i.Stays = i.Stays || r.Dispatch.OrZero().Cleanups > 0; !i.Stays {
+		replaced, err := replacesAsker(tx, r, &i)
+		if err != nil {
+			return err
+		}
+		if i.Stays = i.Stays || replaced || r.Dispatch.OrZero().Cleanups > 0; !i.Stays {
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptPending, "", stored.StreamID{}, 0
 		}
 		setInterrupt(tx, t, r.Thread, all, i)

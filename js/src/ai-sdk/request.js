@@ -1,6 +1,6 @@
 // What a request of a chat asks the log for.
 import { askAsAllowed } from "../client/ask.js";
-import { askClosing, cancelAhead, cancelBehind, cancelsOf, replacedBy, tryQueuedEdit } from "../client/replace.js";
+import { cancelAhead, cancelBehind, cancelsOf, tryQueuedEdit } from "../client/replace.js";
 import { placeAfter } from "../cluster/branches.js";
 import { copiesOf } from "../cluster/copies.js";
 import { readBranch, readThread } from "../cluster/history.js";
@@ -102,13 +102,14 @@ async function sendQuestion(log, request) {
   const waiting = queued.find((run) => run.messages.some(({ id }) => id === last.id));
   if (waiting) {
     const logged = waiting.messages.find(({ id }) => id === last.id);
-    const isRepeated = markOf(logged).answerId === chosenIds.get(last) && JSON.stringify(logged?.content) === JSON.stringify(fromQuestion(last).content);
+    const isEdited = JSON.stringify(logged?.content) !== JSON.stringify(fromQuestion(last).content);
+    const isRepeated = !isEdited && markOf(logged).answerId === chosenIds.get(last);
     const asked = isRepeated ? waiting.runId : await tryQueuedEdit(thread, waiting, fromQuestion(last), (messages, place) => ask(log, request, { messages }, place));
     if (asked) {
       await cancelReplaced(log, request, asked); // the first request may have failed before that
       return asked;
     }
-    await cancelBehind(log, thread, waiting, request.signal);
+    if (isEdited) await cancelBehind(log, thread, waiting, request.signal);
     await cancel(log, waiting.runId, request.signal); // the user has edited the question before its turn
     return sendQuestion(log, request);
   }
@@ -128,8 +129,8 @@ async function sendQuestion(log, request) {
   if (posted && row.role === "assistant" && !rewrite.logged.includes(row)) added.splice(-1, 0, ...withRowVersion(outputsOf(row, posted), thread));
   const appended = canQueue && branch === newest ? { onBusy: /** @type {const} */ ("enqueue") } : placeAfter(branch);
   const options = { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) };
-  const dismissed = [...newest.interrupts, ...branch.interrupts], replaced = replacedBy(place ?? placeAfter(branch), branch, dismissed);
-  const runId = await askClosing(log, thread, { replaced, dismissed, signal: request.signal }, (resume) => ask(log, request, { messages: added, resume }, options));
+  const interrupts = [...new Set([...newest.interrupts, ...branch.interrupts])];
+  const runId = await ask(log, request, { messages: added, resume: cancelsOf(interrupts) }, options);
   if (place || branch !== newest) await cancelReplaced(log, request, runId);
   return runId;
 }

@@ -4,7 +4,6 @@ import { changesLevel } from "../cluster/level.js";
 import { runPath } from "../cluster/nodes.js";
 import { fallback } from "../error.js";
 /** @import { AskOptions, Branch, Client, Json, Thread } from "../types.js" */
-/** @import { Place } from "../cluster/branches.js" */
 
 /**
  * tryQueuedEdit sends the edit of a queued message in a form that a busy thread rejects. So a repeated key returns its run, and an
@@ -48,54 +47,13 @@ export async function cancelAhead(log, { runId, threadId }, signal) {
   const { activeRun, queued = [] } = await readThread(log._nodes, log._tenant.inCluster(threadId), { signal });
   const edit = queued.find((run) => run.runId === log._tenant.inCluster(runId));
   if (!edit?.parentRunId) return;
+  // The call of a child goes on in the edit only if its interrupt reopens. An older cluster can only cancel the run.
+  const closesInterrupts = !activeRun?.callerRunId && (await log._level.has(changesLevel, signal));
+  const json = closesInterrupts ? { questions: true } : {};
   for (const run of [activeRun, ...queued.slice(0, queued.indexOf(edit))].reverse()) {
     if (!run || run.runId === edit.parentRunId) return;
-    await cancelWithInterrupts(log, run.runId, signal);
+    await log._nodes.json(runPath(run.runId, "/cancel"), { method: "POST", json, signal }).catch(fallback(null, "run_ended"));
   }
-}
-
-/**
- * replacedBy returns the interrupts whose turns a run at some place of a branch does not follow.
- * @param {Place} place
- * @param {Branch} branch
- * @param {Branch["interrupts"]} interrupts
- */
-export function replacedBy(place, { runIds }, interrupts) {
-  const kept = "parentRunId" in place ? runIds.slice(0, runIds.indexOf(place.parentRunId) + 1) : [];
-  return interrupts.filter(({ runId }) => !kept.includes(runId));
-}
-
-/**
- * askClosing creates a run, and closes interrupts. What its `resume` cancels reopens if the run fails or is stopped. So the
- * interrupts of replaced turns are cancelled before, with their own runs.
- * @template T
- * @param {Client} log
- * @param {Thread} thread
- * @param {{ replaced: Branch["interrupts"], dismissed: Branch["interrupts"], signal?: AbortSignal }} closing
- * @param {(resume: Json[] | undefined) => Promise<T>} ask
- * @returns {Promise<T>}
- */
-export async function askClosing(log, thread, { replaced, dismissed, signal }, ask) {
-  const all = [...new Set([...replaced, ...dismissed])], pending = replaced.filter(({ status }) => status === "pending");
-  const isChild = Boolean(thread.runs[0]?.callerRunId); // its call goes on only through `resume`
-  if (pending.length === 0 || isChild || !(await log._level.has(changesLevel, signal))) return ask(cancelsOf(all));
-
-  // An unknown interrupt creates no run. So a repeated key returns its run, and an invalid request fails, before anything is cancelled.
-  const repeated = await ask([{ interruptId: crypto.randomUUID(), status: "cancelled" }]).catch(fallback(undefined, "interrupt_not_pending"));
-  if (repeated) return repeated;
-  for (const runId of new Set(pending.map(({ runId }) => runId))) await cancelWithInterrupts(log, runId, signal);
-  return ask(cancelsOf(all.filter((interrupt) => !pending.includes(interrupt))));
-}
-
-/**
- * cancelWithInterrupts cancels a run so that no approval can continue its work. An older cluster only cancels the run.
- * @param {Client} log
- * @param {string} runId in the cluster
- * @param {AbortSignal} [signal]
- */
-async function cancelWithInterrupts({ _nodes: nodes, _level: level }, runId, signal) {
-  const json = (await level.has(changesLevel, signal)) ? { questions: true } : {};
-  await nodes.json(runPath(runId, "/cancel"), { method: "POST", json, signal }).catch(fallback(null, "run_ended"));
 }
 
 /** cancelsOf returns the `resume` that cancels the open interrupts. @param {Branch["interrupts"]} interrupts */

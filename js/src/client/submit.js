@@ -5,7 +5,7 @@ import { asSent, readBranch, readThread } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { fallback } from "../error.js";
 import { askAsAllowed } from "./ask.js";
-import { askClosing, cancelAhead, cancelBehind, replacedBy, tryQueuedEdit } from "./replace.js";
+import { cancelAhead, cancelBehind, cancelsOf, tryQueuedEdit } from "./replace.js";
 /** @import { Branch, Client, Json, Nodes, Thread } from "../types.js" */
 
 /**
@@ -62,10 +62,10 @@ export async function submit(log, input, given) {
   const { branch, at } = cut, kept = branch.messages.slice(0, at);
   const { place, lacking } = at < branch.messages.length ? await placeFor(nodes, thread, branch, kept) : { place: placeAfter(branch), lacking: [] };
   const messages = [...lacking, ...without(said, kept)];
-  const replaced = replacedBy(place, branch, newest.interrupts);
-  const dismissed = newest.interrupts.filter((asked) => input.resume?.some(({ interruptId }) => interruptId === asked.interruptId));
-  const run = await askClosing(log, thread, { replaced, dismissed, signal },
-    (resume) => askAsAllowed(log, { ...input, messages, resume }, { ...options, ...place, onBusy: "interrupt" }));
+  const keptRuns = "parentRunId" in place ? branch.runIds.slice(0, branch.runIds.indexOf(place.parentRunId) + 1) : [];
+  const dismissed = new Set(input.resume?.map(({ interruptId }) => interruptId));
+  const resume = cancelsOf(newest.interrupts.filter(({ runId, interruptId }) => !keptRuns.includes(runId) || dismissed.has(interruptId)));
+  const run = await askAsAllowed(log, { ...input, messages, resume }, { ...options, ...place, onBusy: "interrupt" });
   await cancelAhead(log, run, signal);
   return run;
 }
