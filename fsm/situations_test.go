@@ -77,7 +77,32 @@ func situations(t tb) []situation {
 		}
 	}
 
+	askedAgain := slices.Concat(laterTurn, commands{approval, batch(t, "third", inThread("third"), startsCall, asksAboutCall)})
+	secondApproval := event.CreateRun{Run: "second", Thread: "t", Started: approves("q")}
+
 	return []situation{{
+		name:     "an id gets a second approval while the first one waits",
+		commands: slices.Concat(askedAgain, commands{secondApproval}),
+		want:     event.CodeInterruptNotPending, since: event.LevelConversations, before: "waits for host",
+	}, {
+		name:     "an id gets a second approval after the wait of the first one",
+		commands: slices.Concat(askedAgain, commands{batch(t, "later", finished), secondApproval}),
+		want:     "waits for host",
+	}, {
+		name:     "an id is cancelled while its first approval waits",
+		commands: slices.Concat(askedAgain, commands{event.CreateRun{Run: "second", Thread: "t", Started: cancels}}),
+		want:     "waits for host",
+	}, {
+		name:     "the run that asked is deleted while its approval waits",
+		commands: slices.Concat(laterTurn, commands{approval, event.DeleteRun{Run: "asker"}}),
+		want:     event.CodeRunActive, since: event.LevelConversations, before: "done",
+	}, {
+		name: "the run that asked again is purged while the approval waits",
+		commands: slices.Concat(askedAgain, commands{
+			event.PatchRun{Run: "third", Retain: &event.RetainPatch{Ms: ptr(int64(0))}}, event.PurgeRun{Run: "third"},
+		}),
+		want: event.CodeStaleVerdict, since: event.LevelConversations, before: "done",
+	}, {
 		name:     "an edit cancels an interrupt and fails",
 		commands: failsAfter("first", cancels),
 		want:     event.CodeInterruptNotPending, since: event.LevelConversations, before: "waits for host",

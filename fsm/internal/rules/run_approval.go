@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -68,6 +69,7 @@ func lacksReview(t *stored.ThreadHead, events []event.Event) bool {
 }
 
 // checkReview refuses answers whose review is outdated, and approvals of a call that an open run has begun to write again.
+// It also refuses an approval of an id that has a [state.WaitingApproval].
 func checkReview(tx *transaction, r *stored.Run, started *event.Event) (event.Refusal, error) {
 	t, err := tx.state.FindThread(r.Thread)
 	if err != nil {
@@ -84,7 +86,13 @@ func checkReview(tx *transaction, r *stored.Run, started *event.Event) (event.Re
 	decisions := event.DecisionsOf(started.Raw)
 	for _, answer := range said.Answers {
 		i := all[stored.FingerprintOf(answer.InterruptID)]
-		if i.Call == "" || !decisions[i.ID].Permits {
+		if !decisions[i.ID].Permits {
+			continue
+		}
+		if first := state.WaitingApproval(tx.state, r.Thread, i); first != nil {
+			return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptResolved, ByRunID: first.ID}, nil
+		}
+		if i.Call == "" {
 			continue
 		}
 		for _, other := range open {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
 )
 
@@ -152,6 +153,12 @@ func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
 	case refusal != nil || err != nil:
 		return event.Result{Refusal: refusal}, err
 	case !r.Ended(), tx.state.OpenRuns.MayContinue(r):
+		return refuse(&event.RunActive{}), nil
+	}
+	switch protects, err := state.ProtectsApproval(tx.state, r, tx.state.InterruptsOf); {
+	case err != nil:
+		return event.Result{}, err
+	case protects:
 		return refuse(&event.RunActive{}), nil
 	}
 	return dropEvidence(tx, r, false)

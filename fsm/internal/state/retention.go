@@ -91,6 +91,9 @@ func (n needs) stays(r *stored.Run, old bool) (bool, error) {
 	if needed, err := n.byWork(r); needed || err != nil {
 		return true, err
 	}
+	if needed, err := ProtectsApproval(n.state, r, n.interrupts); needed || err != nil {
+		return true, err
+	}
 	return n.byCaller(r)
 }
 

@@ -1,0 +1,36 @@
+package state
+
+import (
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// While an approval waits behind an open run, the record of its interrupt keeps that run from replacing what was approved. So the
+// record must stay, and must go on naming that approval.
+
+// WaitingApproval returns the run that the interrupt protects in this way, or nil. Below [event.LevelConversations], there is none.
+func WaitingApproval(s *State, thread event.ThreadID, i *stored.Interrupt) *stored.OpenRun {
+	approval := s.OpenRuns.BySID[i.ApprovedBy]
+	if approval == nil || i.Call == "" && !i.Pinned || s.OpenRuns.InThread(thread)[0].SID == approval.SID {
+		return nil
+	}
+	return approval
+}
+
+// ProtectsApproval reports whether an interrupt of the run has a [WaitingApproval]. The caller must hold the state's lock.
+func ProtectsApproval(s *State, r *stored.Run, interrupts interruptReader) (bool, error) {
+	if r.Status != event.StatusWaiting || len(s.OpenRuns.InThread(r.Thread)) < 2 {
+		return false, nil
+	}
+	t, err := s.FindThread(r.Thread)
+	if err != nil {
+		return false, err
+	}
+	all, err := interrupts(&t, r.Thread)
+	for _, i := range all { // in any order
+		if i.AskedBy == r.SID && WaitingApproval(s, r.Thread, i) != nil {
+			return true, nil
+		}
+	}
+	return false, err
+}
