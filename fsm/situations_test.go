@@ -83,11 +83,18 @@ func situations(t tb) []situation {
 	return []situation{{
 		name:     "an id gets a second approval while the first one waits",
 		commands: slices.Concat(askedAgain, commands{secondApproval}),
-		want:     event.CodeInterruptNotPending, since: event.LevelConversations, before: "waits for host",
+		want:     event.CodeInvalidEvent, since: event.LevelConversations, before: "waits for host",
 	}, {
 		name:     "an id gets a second approval after the wait of the first one",
 		commands: slices.Concat(askedAgain, commands{batch(t, "later", finished), secondApproval}),
 		want:     "waits for host",
+	}, {
+		name: "one of two approvals of a call asks something else with the id of the other",
+		commands: commands{
+			batch(t, "asker", inThread("asker"), startsCall, strings.Replace(asksAboutCall, "[", `[{"id":"p","reason":"r","toolCallId":"c"},`, 1)),
+			event.CreateRun{Run: "other", Thread: "t", Started: approves("p")}, approval, batch(t, "other", asks("q")),
+		},
+		want: event.CodeInvalidEvent, since: event.LevelConversations, before: "done",
 	}, {
 		name:     "an id is cancelled while its first approval waits",
 		commands: slices.Concat(askedAgain, commands{event.CreateRun{Run: "second", Thread: "t", Started: cancels}}),
@@ -110,6 +117,13 @@ func situations(t tb) []situation {
 		name:     "an edit of the first turn cancels an interrupt and fails",
 		commands: failsAfter("edit", cancels),
 		want:     event.CodeInterruptNotPending, since: event.LevelConversations, before: "waits for host",
+	}, {
+		name: "an edit fails after the deletion of its parent",
+		commands: commands{
+			batch(t, "first", inThread("first"), finished), ask("asker", "q"), event.CreateRun{Run: "edit", Thread: "t", Parent: "first", Started: cancels},
+			event.DeleteRun{Run: "first"}, batch(t, "edit", failed), approval,
+		},
+		want: event.CodeInterruptNotPending, since: event.LevelConversations, before: "waits for host",
 	}, {
 		name:     "the next turn cancels an interrupt and fails",
 		commands: failsAfter("asker", cancels),

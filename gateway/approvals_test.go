@@ -307,3 +307,14 @@ func TestTakenMessageCannotReplaceACall(t *testing.T) {
 		h.must(status, "POST", "/v1/runs/second/events", taken) // a transcript does not ask for the record
 	}
 }
+
+func TestSnapshotCannotReplaceACallThatIsAskedAgain(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/first/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/second/events", turnIn("t", ""))
+	h.must(201, "POST", "/v1/runs", answerIn("t", approved))
+	h.must(200, "POST", "/v1/runs/third/events", askRefund("t", ""))
+	h.must(422, "POST", "/v1/runs/second/events", refundSnapshot("c", 900))
+	h.must(200, "POST", "/v1/runs/second/events", refundSnapshot("c", 5))
+}

@@ -149,7 +149,7 @@ for (const [name, send] of Object.entries(senders)) {
   it(`${name}: a queued message that is sent again removes no other`, async (t) => {
     const { say, thread } = await start(t, send);
     for (const id of ["a", "b", "c", "b"]) await say(id, id, name === "chatResponse" ? { onBusy: "enqueue", answerId: crypto.randomUUID() } : {});
-    assert.deepEqual((await thread()).queued?.map(({ messages }) => messages[0].content).sort(), ["b", "c"]);
+    assert.deepEqual((await thread()).queued?.map(({ messages }) => messages[0].content), name === "submit" ? ["b", "c"] : ["c", "b"]); // a new answerId needs a new run
   });
 
   it(`${name}: an edit that a busy thread rejects closes no approval`, async (t) => {

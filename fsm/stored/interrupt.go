@@ -25,7 +25,7 @@ type Interrupt struct {
 	Answerer event.RunID // while it is not pending
 	Answered StreamID    // zero if no event has the answer: the cluster has cancelled the question for a queued run
 	AnswerAt event.Offset
-	// Stays says that the run with the answer did not succeed, and that the question does not open again all the same.
+	// Stays says that the run with the answer did not succeed, and that the question stays closed although its tool may have run.
 	Stays bool
 	// ApprovedBy is the newest run whose answer to this id lets its host act. It stays if the id is asked again.
 	ApprovedBy StreamID

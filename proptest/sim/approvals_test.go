@@ -113,7 +113,7 @@ func (s *simulation) approveRefunds(thread event.ThreadID) {
 			"interruptId": i.InterruptID, "status": "resolved", "payload": true, "metadata": map[string]any{event.AskedByKey: i.RunID},
 		}}})
 		s.note(thread, fmt.Sprintf("staff approve %s of %s interrupt: %s", i.ToolCall.Arguments, age, verdict(err)), nil)
-		s.expect(thread, err, event.ErrInterruptNotPending)
+		s.expect(thread, err, event.ErrInterruptNotPending, event.ErrInvalidEvent)
 		if replaced && err == nil {
 			s.locked(func() {
 				s.breaks("nobody approves what an edit has replaced", thread, "staff approve the call of %s", i.RunID)

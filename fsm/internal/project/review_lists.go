@@ -44,11 +44,16 @@ func (rd *ProjectionReader) reviewListsOnce(ctx context.Context, thread event.Th
 	defer closeAll(all)
 	runs := heard(all, run)
 	runs = runs[:1+slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.ID == run })]
-	for at, asker := range runs {
-		if interrupts := approved[asker.Run.SID]; interrupts != nil {
-			if err := rd.tryLists(ctx, runs, at, interrupts, events); err != nil {
-				return err
-			}
+	if len(runs) == 0 {
+		return nil
+	}
+	for asker, interrupts := range approved { // in any order
+		at := slices.IndexFunc(runs, func(s *state.RunRead) bool { return s.Run.SID == asker })
+		if at < 0 { // a later run has asked with the same id again
+			at = len(runs) - 1
+		}
+		if err := rd.tryLists(ctx, runs, at, interrupts, events); err != nil {
+			return err
 		}
 	}
 	return nil

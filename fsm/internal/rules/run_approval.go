@@ -20,7 +20,7 @@ type threadInterrupts = map[stored.Fingerprint]*stored.Interrupt
 func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event.Refusal, error) {
 	for n := range events {
 		if d := events[n].Header.Dialogue; d != nil && len(d.Answers) > 0 {
-			if refusal, err := checkReview(tx, r, &events[n]); refusal != nil || err != nil {
+			if refusal, err := checkReview(tx, r, n, &events[n]); refusal != nil || err != nil {
 				return refusal, err
 			}
 		}
@@ -70,7 +70,7 @@ func lacksReview(t *stored.ThreadHead, events []event.Event) bool {
 
 // checkReview refuses answers whose review is outdated, and approvals of a call that an open run has begun to write again.
 // It also refuses an approval of an id that has a [state.WaitingApproval].
-func checkReview(tx *transaction, r *stored.Run, started *event.Event) (event.Refusal, error) {
+func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event) (event.Refusal, error) {
 	t, err := tx.state.FindThread(r.Thread)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,8 @@ func checkReview(tx *transaction, r *stored.Run, started *event.Event) (event.Re
 			continue
 		}
 		if first := state.WaitingApproval(tx.state, r.Thread, i); first != nil {
-			return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptResolved, ByRunID: first.ID}, nil
+			const reason = "run %s has an approval for an interrupt with the id %q, and still waits. Decide again after it has ended"
+			return &event.InvalidEvent{Index: index, Reason: fmt.Sprintf(reason, first.ID, i.ID)}, nil
 		}
 		if i.Call == "" {
 			continue
@@ -133,10 +134,14 @@ func checkAnswersBehind(tx *transaction, r *stored.Run, events []event.Event) (e
 		if i.Call != "" && createdBefore(r.SID, i.ApprovedBy) && lacksReview(&t, events) {
 			return &event.StaleReview{}, nil
 		}
-		if hasApproval(all, r.SID, i.Call) {
+		if r.SID == i.ApprovedBy {
 			continue
 		}
+		mayRepeat := hasApproval(all, r.SID, i.Call)
 		for n := range events {
+			if mayRepeat && startsCall(&events[n]) {
+				continue
+			}
 			if displaces(r, &events[n], i) {
 				const reason = "another open run has the answer to interrupt %q, so a new call or interrupt needs another id"
 				return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, i.ID)}, nil

@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"errors"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -75,8 +77,8 @@ func replacesAsker(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, e
 		return true, nil
 	}
 	parent, gone, err := existingRun(tx, r.Parent)
-	if gone != nil || err != nil {
-		return false, err
+	if gone != nil || err != nil { // the age of a deleted parent is unknown, and a closed interrupt is the safe side
+		return errors.Is(gone, event.ErrRunDeleted), err
 	}
 	return parent.Thread == r.Thread && createdBefore(parent.SID, i.AskedBy), nil
 }

@@ -250,7 +250,9 @@ func giveBackAnswers(tx *transaction, r *stored.Run) error {
 		if err != nil {
 			return err
 		}
-		if i.Stays = i.Stays || replaced || r.Dispatch.OrZero().Cleanups > 0; !i.Stays {
+		// With Stays, later runs search for what the tool has done. Without an approval, it has done nothing.
+		i.Stays = i.Stays || r.Dispatch.OrZero().Cleanups > 0 || replaced && i.ApprovedBy != stored.StreamID{}
+		if !i.Stays && !replaced {
 			i.Status, i.Answerer, i.Answered, i.AnswerAt = event.InterruptPending, "", stored.StreamID{}, 0
 		}
 		setInterrupt(tx, t, r.Thread, all, i)
