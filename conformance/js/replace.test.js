@@ -4,7 +4,6 @@ import { after, before, describe, it } from "node:test";
 import { runlog } from "@runlog/client";
 import { chatResponse } from "@runlog/client/ai-sdk";
 import { startCluster, until } from "../../js/tests/stage.js";
-import { gate } from "./chats.js";
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
@@ -31,29 +30,37 @@ const senders = {
 async function start(t, send, runs) {
   const threadId = crypto.randomUUID(), host = runlog(cluster.urls, { access: key, tenant: "shop", fetch: cluster.fetch });
   const access = await host.ticket([{ may: ["read", "create"], thread: threadId, runs }]);
-  const network = { rejectsCancels: false }, paying = gate(), paid = gate();
+  const network = { rejectsCancels: false };
   /** @type {typeof cluster.fetch} */
   const fetch = (url, init) => cluster.fetch(url, network.rejectsCancels && String(url).endsWith("/cancel") ? { ...init, body: "{" } : init);
   const page = runlog(cluster.urls, { access, tenant: "shop", fetch }), thread = () => page.thread(threadId);
-  t.after(() => (paid.open(), host.close()));
+  t.after(() => host.close());
   /** @param {any} run */
   async function agent(run) {
     const text = run.messages.at(-1).content;
     if (text === "fail") throw new Error("the model is down");
-    if (run.input.messages?.length) return run.interrupt(text, { reason: "approval" });
-    paying.open();
-    await paid(); // a step would end at the cancel
-    throw new Error("the payment was cut off");
+    return run.interrupt(text, { reason: "approval" });
   }
   return {
-    host, page, network, paid, thread, threadId,
+    host, page, network, thread, threadId,
     serve: () => void host.serve(agent, { prefix: threadId, onEnd() {} }),
     /** @type {(id: string, text: string, options?: object) => Promise<unknown>} */
     say: (id, text, options = {}) => send(page, threadId, { id, text }, options),
-    /** @param {string} interruptId */
+    /**
+     * approve takes the resumed run without the package, which would end it soon after a cancel. It returns a function that ends it.
+     * @param {string} interruptId
+     */
     async approve(interruptId) {
-      await host.ask({ resume: [{ interruptId, status: "resolved", payload: { approved: true } }] }, { threadId });
-      await paying();
+      const { runId } = await host.ask({ resume: [{ interruptId, status: "resolved", payload: { approved: true } }] }, { threadId, agent: "absent" });
+      const ticket = await host.ticket([{ may: ["write"], thread: threadId }]);
+      /** @param {string} route @param {object} body */
+      async function post(route, body, headers = {}) {
+        const init = { method: "POST", body: JSON.stringify(body), headers: { authorization: `Bearer ${ticket}`, ...headers } };
+        const response = await cluster.fetch(`${cluster.urls[0]}/v1/runs/shop:${runId}/${route}`, init);
+        assert.equal(response.status, 200, await response.text());
+      }
+      await post("lease", { holder: "test", agent: "absent", leaseMs: 60_000 });
+      return () => post("events", { type: "RUN_ERROR", message: "the payment was cut off" }, { "run-epoch": "1" });
     },
     /** pending returns the open approvals after all runs have ended. */
     pending: () => until("the end of all runs", async () => {
@@ -83,13 +90,13 @@ for (const [name, send] of Object.entries(senders)) {
 
       for (const stops of [false, true]) {
         it(`an edit does not reopen a given approval${stops ? ", also if it is stopped before its turn" : ""}`, async (t) => {
-          const { page, thread, say, approve, paid, pending } = await asked(t);
-          await approve("900");
+          const { page, thread, say, approve, pending } = await asked(t);
+          const cutOff = await approve("900");
           await say("a", "90");
           const [edit] = (await thread()).runs;
           assert.equal(edit.wait?.for, "thread");
           if (stops) await page.cancel(edit.runId);
-          paid.open();
+          await cutOff();
           assert.deepEqual(await pending(), stops ? [] : ["90"]);
         });
       }
