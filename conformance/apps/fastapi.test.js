@@ -10,7 +10,7 @@ import { commandWith, followGuide } from "./guide.js";
 import { startStage } from "./stage.js";
 
 const python = join(import.meta.dirname, "../../python");
-const PATH = execFileSync(join(python, "check"), ["models", "printenv", "PATH"], { encoding: "utf8" }).trim();
+const PATH = execFileSync(join(python, "check"), ["newest", "printenv", "PATH"], { encoding: "utf8" }).trim();
 const stage = await startStage({ PATH, PYTHONPATH: join(python, "src") });
 const serve = () => stage.serve(commandWith("uvicorn main:app"));
 /** @type {Awaited<ReturnType<typeof serve>>} */

@@ -14,7 +14,7 @@ const source = readFileSync("../../examples/http-host/host.py", "utf8");
 
 /** @param {string[]} command */
 function withPython(...command) {
-  const { status, stdout, stderr } = spawnSync("../../python/check", ["openai-agents", ...command], { encoding: "utf8" });
+  const { status, stdout, stderr } = spawnSync("../../python/check", ["newest", ...command], { encoding: "utf8" });
   assert.equal(status, 0, stdout + stderr);
   return stdout.trim();
 }

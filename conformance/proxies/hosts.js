@@ -13,7 +13,7 @@ import { kill } from "../../js/tests/stage.js";
  */
 
 const python = resolve(import.meta.dirname, "../../python");
-const interpreter = execFileSync(`${python}/check`, ["openai-agents", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
+const interpreter = execFileSync(`${python}/check`, ["oldest", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
 
 const built = mkdtempSync(resolve(tmpdir(), "runlog-host-"));
 process.once("exit", () => rmSync(built, { recursive: true }));

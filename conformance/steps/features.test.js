@@ -71,7 +71,7 @@ it("the table has all methods and values of JavaScript", () => {
 });
 
 it("Python has the features of the table", () => {
-  const names = outputOf(join(repository, "python/check"), "openai-agents", "python", join(import.meta.dirname, "hosts/names.py"));
+  const names = outputOf(join(repository, "python/check"), "oldest", "python", join(import.meta.dirname, "hosts/names.py"));
   assert.deepEqual(wrongIn("python", names.split(/\s+/)), []);
   const listed = [...features.map(([, python]) => python), ...Object.keys(onlyPython)];
   assert.deepEqual(allIn(names, /^((?:Client|Run|Step)\.[a-z]\w*)$/gm).filter((name) => !listed.includes(name)), []);

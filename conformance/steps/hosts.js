@@ -98,6 +98,6 @@ let python;
 
 /** @param {string} root @param {string} file @returns {Command} */
 function inPython(root, file) {
-  python ??= execFileSync(join(repository, "python/check"), ["openai-agents", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
+  python ??= execFileSync(join(repository, "python/check"), ["oldest", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
   return { program: python, args: [join(root, hosts, file)], env: { ...quickStart, PYTHONPATH: join(root, "python/src") } };
 }

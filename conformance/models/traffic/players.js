@@ -11,7 +11,7 @@ import { cluster } from "../stage.js";
 import { lineOf } from "./lines.js";
 
 const here = import.meta.dirname, repository = join(here, "../../..");
-const python = execFileSync(join(repository, "python/check"), ["models", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
+const python = execFileSync(join(repository, "python/check"), ["newest", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
 
 /** startPlayers returns a function for each language, which gives a job to its player. With a release, they have its packages. */
 export function startPlayers(release) {
