@@ -5,22 +5,41 @@ import json
 # By name, because each client brings its own HTTP library: httpx, httpx2, aiohttp or requests.
 _OF_CONNECTIONS = {"TransportError", "ClientPayloadError", "ClientConnectionError", "ChunkedEncodingError"}
 _BEFORE_A_REQUEST = {"ConnectError", "ConnectTimeout", "PoolTimeout", "ClientConnectorError"}
+_OF_LANGCHAIN_STREAMS = {"StreamChunkTimeoutError", "OpenAIResponsesServerError"}
 
 
 class StreamEndedEarly(ConnectionError):
     """A stream has ended without an error, but before its answer was complete."""
 
 
-def is_break(error: BaseException) -> bool:
+def is_break(error: BaseException, *, has_begun: bool = True) -> bool:
     """Reports whether a stream has failed after the provider had accepted its request.
 
     The same request without a stream can then succeed, or it fails as it does without runlog.
+
+    `has_begun` says whether the stream has delivered anything. The clients of OpenAI and Anthropic raise the same
+    APIConnectionError for a broken stream and for a request that got no response, which they have already retried.
     """
+    causes = _with_causes(error)
+    names = {kind.__name__ for one in causes for kind in type(one).__mro__}
+    if names & _BEFORE_A_REQUEST:
+        return False
+    if "APIConnectionError" in names:
+        return has_begun
+    return bool(names & (_OF_CONNECTIONS | _OF_LANGCHAIN_STREAMS)) or any(map(_is_inside_stream, causes))
+
+
+def _with_causes(error: BaseException) -> list[BaseException]:
+    """Clients wrap the errors of their HTTP library, and LangChain wraps those of the clients."""
+    found = [error]
+    while (cause := found[-1].__cause__) is not None and cause not in found:
+        found.append(cause)
+    return found
+
+
+def _is_inside_stream(error: BaseException) -> bool:
     if isinstance(error, StreamEndedEarly | json.JSONDecodeError):  # the last line can be cut off
         return True
-    kind = type(error)
-    if (names := {one.__name__ for one in kind.__mro__}) & _OF_CONNECTIONS:
-        return not names & _BEFORE_A_REQUEST
-    # An error inside a stream has no status with the client of OpenAI, and the status 200 with that of Anthropic.
-    is_of_openai = kind.__name__ == "APIError" and kind.__module__.partition(".")[0] == "openai"
-    return is_of_openai or getattr(error, "status_code", None) == 200
+    # An error event has no status with the client of OpenAI. With those of Anthropic and Google, the response has 200.
+    is_of_openai = type(error).__name__ == "APIError" and type(error).__module__.partition(".")[0] == "openai"
+    return is_of_openai or getattr(getattr(error, "response", error), "status_code", None) == 200

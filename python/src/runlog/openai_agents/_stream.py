@@ -26,6 +26,7 @@ class Stream:
         self.is_broken = False
         """Whether the stream has failed in a way that the same request without a stream need not."""
         self._items: list[TResponseOutputItem] = []  # some providers leave the output of the last event empty
+        self._has_begun = False
         self._awaits_last_chunk = False
 
     async def read(self, events: AsyncIterator[Any], take: Callable[[Any], None]) -> Json:
@@ -36,8 +37,9 @@ class Stream:
                 self._add(event)
                 take(event)
         except Exception as error:
-            if not (self.end and is_break(error)):  # nothing is missing after the last event
-                self.is_broken |= is_break(error)
+            has_broken = is_break(error, has_begun=self._has_begun)
+            if not (self.end and has_broken):  # nothing is missing after the last event
+                self.is_broken |= has_broken
                 raise
         finally:
             chunk_reader.reset(token)
@@ -53,6 +55,7 @@ class Stream:
         return answer_value(response.response_id, self._name, response.output, response.usage)
 
     def _add(self, event: Any) -> None:
+        self._has_begun = True
         if event.type in ("response.completed", "response.incomplete", "response.failed"):
             model = getattr(event.response, "model", "") or self._name
             self.usage = usage_of_model(model, tokens_of(event.response.usage))
@@ -69,7 +72,7 @@ class Stream:
     def _add_chunk(self, chunk: Any) -> None:
         """Some providers send no reason for the end, but a last chunk that has only the tokens."""
         if chunk is None:
-            self._awaits_last_chunk = True
+            self._has_begun = self._awaits_last_chunk = True
         elif any(one.finish_reason for one in chunk.choices) if chunk.choices else getattr(chunk, "usage", None):
             self._awaits_last_chunk = False
 
