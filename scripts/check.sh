@@ -82,18 +82,18 @@ plan_javascript() { # file, the suite that lints it
 }
 
 plan_python() { # file
-  local name folder test environment=openai-agents suite=core general=steps
+  local name folder test suite=core general=steps
   name=$(basename "$1" .py) folder=$(basename "$(dirname "$1")")
   name=${name#test}
   case $1 in
-  */langgraph*) environment=langgraph suite=langgraph general=invoke ;;
-  */models*) environment=models suite=models general=requests ;;
+  */langgraph*) suite=langgraph general=invoke ;;
+  */models*) suite=models general=requests ;;
   */openai_agents*) suite=openai_agents general=agents ;;
   esac
   plan python/check lint
   for test in "tests/${suite}_tests"/test_{"${name#_}","${folder#_}","$general"}.py; do
     [ -f "python/$test" ] || continue
-    plan python/check "$environment" pytest --quiet "$test"
+    plan python/check newest pytest --quiet "$test"
     return
   done
 }
@@ -104,6 +104,11 @@ plan_file() {
   */testdata/* | *.go) plan_go "${1/\/testdata\/*//testdata}" ;;
   docs/openapi.*) plan go test ./gateway -run OpenAPI ;;
   *.md | docs/*) plan test_go docs ;;
+  python/requirements/*)
+    plan python/check lint
+    plan python/check "$(basename "$1" .txt)" pytest --quiet tests/core_tests/test_steps.py
+    plan test_go docs # the manual names the tested versions
+    ;;
   *.py | python/*.toml) plan_python "$1" ;;
   ui/*) plan_javascript "$1" page ;;
   js/* | examples/research/*) plan_javascript "$1" js ;;

@@ -5,6 +5,7 @@
 #   scripts/need.sh node chromium micromamba
 #
 # Two names are not programs: `history` is the whole git history, and `namespaces` the right to create a network namespace.
+# For `uv`, a python3 with venv is enough, because python/environment can then install uv.
 set -euo pipefail
 
 # releases fails with the cause if this clone lacks a release.
@@ -20,6 +21,7 @@ has() {
 	node) node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)' ;;
 	history) releases ;;
 	namespaces) [ "$UID" = 0 ] || unshare --net --map-root-user true ;;
+	uv) command -v uv || python3 -c 'import ensurepip, venv' ;;
 	*) command -v "$1" ;;
 	esac >/dev/null 2>&1
 }
@@ -32,6 +34,7 @@ packages() {
 	ip) echo iproute2 ;;
 	node) echo nodejs ;;
 	ps) echo procps ;;
+	uv) echo python3-venv ;;
 	esac
 }
 
@@ -44,6 +47,7 @@ advice() {
 	micromamba) echo "see https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html" ;;
 	namespaces) echo "allow user namespaces. On Ubuntu: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0" ;;
 	node | npm) echo "install Node.js 20 or later from https://nodejs.org" ;;
+	uv) echo "install it from https://docs.astral.sh/uv/, or: sudo apt-get install python3-venv" ;;
 	*) echo "sudo apt-get install $(packages "$1")" ;;
 	esac
 }

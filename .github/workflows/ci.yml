@@ -48,6 +48,7 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 20 # the oldest that the package supports
+      # python/environment installs its own version of uv, with the python3 of this machine.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

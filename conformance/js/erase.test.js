@@ -40,9 +40,9 @@ async function erase(...flags) {
 /** @type {(agent: (run: import("@runlog/client").RecordContext, marker: string) => Promise<unknown>) => Writer} */
 const inRun = (agent) => async (threadId, marker) => (await log.record(async (run) => void (await agent(run, marker)), { threadId, input: question() })).done;
 
-/** @type {(environment: string) => Writer} */
-const inPython = (environment) => (threadId, marker) => execute(join(repository, "python/check"),
-  [environment, "python", "tests/write_marker.py", environment, cluster.urls[0], threadId, marker], { env: { ...process.env, PYTHONPATH: "src" } });
+/** @type {(adapter: string) => Writer} */
+const inPython = (adapter) => (threadId, marker) => execute(join(repository, "python/check"),
+  ["newest", "python", "tests/write_marker.py", adapter, cluster.urls[0], threadId, marker], { env: { ...process.env, PYTHONPATH: "src" } });
 
 /** @type {(options: { tenant?: string, prefix?: string }) => Writer} */
 const inStores = (options) => async (id, marker) => {

@@ -13,9 +13,11 @@ import (
 )
 
 // guideScript runs the tests of the guide with the packages of a release. Only programs that it names are on the PATH, so Go
-// is not. npm installs Vitest. pytest and httpx come from an environment of python/check.
+// is not. npm installs Vitest. pytest and httpx come from python/environment, through a .pth file.
 const guideScript = `
-"$SOURCE/python/check" langgraph python -m venv --system-site-packages "$PWD/env"
+tested=$("$SOURCE/python/environment" newest)
+"$tested/bin/python" -m venv env
+(cd env/lib/*/site-packages; echo "$tested"/lib/*/site-packages >tested.pth)
 mkdir bin
 for name in node npm sh sed; do ln -s "$(command -v $name)" bin/; done
 system=$PWD/bin

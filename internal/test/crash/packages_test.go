@@ -43,7 +43,9 @@ func TestUpgradeOfAnApplication(t *testing.T) {
 
 	node.Binary = release.Binary(t, event.LevelJobs)
 	g.Start()
-	sh(`"$SOURCE/python/check" langgraph python -m venv --system-site-packages "$PWD/env" # this environment has httpx
+	sh(`tested=$("$SOURCE/python/environment" newest)
+		"$tested/bin/python" -m venv env
+		(cd env/lib/*/site-packages; echo "$tested"/lib/*/site-packages >tested.pth) # for httpx
 		echo {} >package.json
 		npm install $NODE_URL/js/client.tgz
 		pip install` + firstWheel + application)
