@@ -1,8 +1,8 @@
 """No option is ignored in silence."""
 
-import asyncio
 from datetime import datetime, timezone
 from typing import Any
+from unittest import mock
 
 import pytest
 from proxy import proxy
@@ -76,5 +76,6 @@ async def test_each_request_has_the_current_headers(stage: Stage) -> None:
 
 
 def test_mocks_know_the_methods_that_are_async() -> None:
-    assert asyncio.iscoroutinefunction(runlog.Client.ask)
-    assert not asyncio.iscoroutinefunction(runlog.Client.tail)
+    log = mock.create_autospec(runlog.Client, instance=True)
+    assert isinstance(log.ask, mock.AsyncMock)
+    assert not isinstance(log.tail, mock.AsyncMock)

@@ -51,6 +51,9 @@ class Gate:
         while not self._hold.has_stopped:
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.wait([self._hold.stopped])
+        if task := asyncio.current_task():
+            task.cancel()  # asyncio.timeout raises TimeoutError if the task has had no cancel but its own
+            await asyncio.sleep(0)
         raise asyncio.CancelledError
 
     def _release_if_quiet(self) -> None:

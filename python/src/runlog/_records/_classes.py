@@ -21,6 +21,7 @@ def loaded_class(name: str, base: type = object) -> type | None:
     classes: list[type] = [base]
     known: set[int] = set()
     for cls in classes:
-        classes += [sub for sub in type.__subclasses__(cls) if id(sub) not in known]
-        known.update(map(id, type.__subclasses__(cls)))
+        subclasses: list[type] = type.__subclasses__(cls)
+        classes += [sub for sub in subclasses if id(sub) not in known]
+        known.update(map(id, subclasses))
     return next((cls for cls in reversed(classes) if cls.__qualname__ == qualified and cls.__module__ == module), None)

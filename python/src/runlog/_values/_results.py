@@ -18,6 +18,7 @@ from .._warnings import warn_once
 from ._annotations import classes_in, field_annotations, from_json
 from ._places import with_place
 from ._shapes import Shapes
+from ._signatures import signature_of
 
 _FORMS_OF_JSON = (
     "the function of a step returns %s, but the agent gets lists for tuples, and texts as keys. To keep them, return "
@@ -101,9 +102,11 @@ class Results:
         if not inspect.isroutine(fn):
             fn = type(fn).__call__
         try:  # the annotations of the parameters need not be readable
-            alone = types.SimpleNamespace(__annotations__={"return": fn.__annotations__["return"]})
+            alone = types.SimpleNamespace(__annotations__={"return": signature_of(fn).return_annotation})
             annotation = typing.get_type_hints(alone, fn.__globals__)["return"]
-        except Exception:  # there is none, or it names something that only type checkers import
+        except Exception:  # it names something that only type checkers import, or the function is built in
+            return Any
+        if annotation is inspect.Signature.empty:
             return Any
         return get_args(annotation)[-1] if get_origin(annotation) in (Awaitable, Coroutine) else annotation
 

@@ -18,6 +18,7 @@ from .._step import Step, current_step
 from .._steps._execution import Execution
 from .._steps._function_task import Options, perform
 from .._times import timeout_of
+from .._values._signatures import signature_of
 from ._caller import run_of_caller, wait_for
 from ._earlier_calls import EarlierCalls
 from ._matching import CALL_ID, Use, durable_names, take_call
@@ -111,7 +112,7 @@ def _decorated(fn: Any, name: str | None, options: Options) -> Any:
 
 class _Tool:
     def __init__(self, fn: Callable[..., Any], name: str, options: Options) -> None:
-        self._fn, self._name, self._options, self._signature = fn, name, options, inspect.signature(fn)
+        self._fn, self._name, self._options, self._signature = fn, name, options, signature_of(fn)
 
     def call(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
         """The function gets the id of the call only if it can take it."""
