@@ -157,8 +157,8 @@ paths:
         - $ref: "#/components/parameters/Known"
         - $ref: "#/components/parameters/AttachmentMark"
         - $ref: "#/components/parameters/Summarized"
-        - {name: aboveChars, in: query, description: "With summarized: if the short conversation has more characters or more than 20 MB of files, and an older turn that no open run can change, the response has nextSummary, and messages is empty.", schema: {type: integer, format: int64, minimum: 1}}
-        - {name: keepChars, in: query, description: "The room for the newest turns, which nextSummary does not cover. It must be below aboveChars. The default is a quarter of that.", schema: {type: integer, format: int64, minimum: 0}}
+        - {name: aboveChars, in: query, description: "With summarized: if the short conversation has more characters or more than 20 MB of files, and an older turn that no open run can change, the response has nextSummary, and messages is empty.", schema: {type: integer, format: int64, minimum: 1, maximum: 9007199254740991}}
+        - {name: keepChars, in: query, description: "The room for the newest turns, which nextSummary does not cover. It must be below aboveChars. The default is a quarter of that.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: atSummary, in: query, description: "With summarized, instead of at: the messageId of a summary of this run. The transcript ends directly after that event.", schema: {type: string}}
       responses:
         "200":
@@ -466,7 +466,7 @@ paths:
               type: object
               properties:
                 reason: {type: string, maxLength: 1024}
-                withinMs: {$ref: "#/components/schemas/Number"}
+                withinMs: {type: integer, format: int64, minimum: 0, maximum: 600000}
                 questions:
                   type: boolean
                   description: >-
@@ -526,7 +526,7 @@ paths:
         one run for each free slot of a limit. It does not come for a free slot in the concurrency of an agent. If such a run has waited and has no agent name, released follows, for
         hosts that do not claim. The 24 hours follow the leader's clock. Older offsets get 410 changes_gone, and so do those from before a restore.
       parameters:
-        - {name: from, in: query, description: "The offset of the first change, or tail. Default: the oldest change that is kept.", schema: {type: string}}
+        - {name: from, in: query, description: "The offset of the first change, or tail. Default: the oldest change that is kept.", schema: {type: string, pattern: "^([0-9]+|tail)$"}}
         - {name: after, in: query, description: The response begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
         - {name: Last-Event-ID, in: header, description: "Only for server-sent events: like after. It replaces after.", schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000}}
@@ -626,7 +626,7 @@ paths:
         thread's events.
       parameters:
         - $ref: "#/components/parameters/Head"
-        - {name: messages, in: query, description: "All of them (true), none (false), or how many of the newest.", schema: {type: string, default: "true"}}
+        - {name: messages, in: query, description: "All of them (true), none (false), or how many of the newest.", schema: {type: string, pattern: "^(true|false|[0-9]+)$", default: "true"}}
         - $ref: "#/components/parameters/Known"
         - $ref: "#/components/parameters/AttachmentMark"
         - {name: limit, in: query, description: The highest number of runs., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
@@ -904,7 +904,7 @@ paths:
         - $ref: "#/components/parameters/ThreadPrefix"
         - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: status, in: query, schema: {$ref: "#/components/schemas/Status"}}
-        - {name: tool, in: query, description: Only runs that called this tool., schema: {type: string}}
+        - {name: tool, in: query, description: Only runs that called this tool., schema: {type: string, minLength: 1}}
         - {name: since, in: query, description: "Only runs that started at this time or later, in milliseconds since 1970-01-01 UTC.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: until, in: query, description: Only runs that started before this time., schema: {$ref: "#/components/schemas/Number"}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 20}}
@@ -952,7 +952,7 @@ paths:
         - $ref: "#/components/parameters/ThreadPrefix"
         - {name: threadId, in: query, schema: {$ref: "#/components/schemas/Id"}}
         - {name: status, in: query, schema: {$ref: "#/components/schemas/Status"}}
-        - {name: tool, in: query, description: Only runs that called this tool., schema: {type: string}}
+        - {name: tool, in: query, description: Only runs that called this tool., schema: {type: string, minLength: 1}}
         - {name: since, in: query, description: "Only runs that started at this time or later, in milliseconds since 1970-01-01 UTC. The default is 24 hours before until, or before now.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: until, in: query, description: Only runs that started before this time., schema: {$ref: "#/components/schemas/Number"}}
         - {name: agent, in: query, schema: {$ref: "#/components/schemas/Id"}}
@@ -1235,7 +1235,7 @@ paths:
               type: object
               required: [grants]
               properties:
-                grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
+                grants: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/Grant"}}
                 expiresInMs: {type: integer, minimum: 1, maximum: 86400000, default: 3600000}
                 sub: {type: string, maxLength: 256, description: "For the audit log."}
       responses:
@@ -1290,8 +1290,8 @@ paths:
               required: [grants]
               properties:
                 name: {type: string, maxLength: 256}
-                grants: {type: array, items: {$ref: "#/components/schemas/Grant"}}
-                expiresInMs: {type: integer, format: int64, minimum: 1}
+                grants: {type: array, minItems: 1, maxItems: 16, items: {$ref: "#/components/schemas/Grant"}}
+                expiresInMs: {type: integer, format: int64, minimum: 1, maximum: 3153600000000}
       responses:
         "201":
           description: The key. It is shown only this once.
@@ -1322,7 +1322,7 @@ paths:
             schema:
               type: object
               properties:
-                graceMs: {type: integer, format: int64, minimum: 0, default: 86400000, description: "How long the old key stays valid."}
+                graceMs: {type: integer, format: int64, minimum: 0, maximum: 3153600000000, default: 86400000, description: "How long the old key stays valid."}
       responses:
         "200":
           description: The new key with the same id.
@@ -1348,8 +1348,8 @@ paths:
         - {name: instance, in: query, description: A random id of the host's process. It does not get the runs that it has given back., schema: {$ref: "#/components/schemas/Id"}}
         - {name: messageBytes, in: query, description: "A run comes without messages if those before its input have more than about this many bytes. The host reads its transcript with known instead.", schema: {type: integer, minimum: 0, maximum: 8388608}}
         - $ref: "#/components/parameters/Summarized"
-        - {name: aboveChars, in: query, description: "With summarized: a run comes without messages if its transcript would have nextSummary.", schema: {type: integer, format: int64, minimum: 1}}
-        - {name: keepChars, in: query, description: "With aboveChars: as for the transcript.", schema: {type: integer, format: int64, minimum: 0}}
+        - {name: aboveChars, in: query, description: "With summarized: a run comes without messages if its transcript would have nextSummary.", schema: {type: integer, format: int64, minimum: 1, maximum: 9007199254740991}}
+        - {name: keepChars, in: query, description: "With aboveChars: as for the transcript.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: confirmed, in: query, description: "Keeps a host from taking over its own runs. Begin with none. If the claim would take over expired leases, it gets no runs, and the response has expired and confirmation.", schema: {$ref: "#/components/schemas/Id"}}
         - {name: leaves, in: query, description: "With max 0: this instance takes no more runs. Its other claims end, and the wake for the next ready run is sent at once.", schema: {type: boolean, default: false}}
         - $ref: "#/components/parameters/IdempotencyKey"
@@ -1446,7 +1446,7 @@ paths:
               required: [holder]
               properties:
                 holder: {$ref: "#/components/schemas/Id"}
-                leaseMs: {$ref: "#/components/schemas/Number"}
+                leaseMs: {$ref: "#/components/schemas/LeaseMs"}
                 waitMs: {type: integer, minimum: 0, maximum: 60000}
                 ifEpoch: {$ref: "#/components/schemas/Number"}
                 steal: {type: boolean}
@@ -1510,10 +1510,10 @@ paths:
           application/json:
             schema:
               type: object
-              required: [runs]
+              required: [holder, runs]
               properties:
                 holder: {$ref: "#/components/schemas/Id"}
-                leaseMs: {$ref: "#/components/schemas/Number"}
+                leaseMs: {$ref: "#/components/schemas/LeaseMs"}
                 runs:
                   type: array
                   items:
@@ -1545,7 +1545,7 @@ paths:
               required: [holder]
               properties:
                 holder: {$ref: "#/components/schemas/Id"}
-                takeoverMs: {$ref: "#/components/schemas/Number"}
+                takeoverMs: {type: integer, format: int64, minimum: 0, maximum: 86400000}
       responses:
         "200":
           description: The result for each run.
@@ -1616,7 +1616,7 @@ paths:
               required: [holder]
               properties:
                 holder: {$ref: "#/components/schemas/Id"}
-                leaseMs: {$ref: "#/components/schemas/Number"}
+                leaseMs: {$ref: "#/components/schemas/LeaseMs"}
                 waitMs: {type: integer, minimum: 0, maximum: 60000}
       responses:
         "200":
@@ -1868,7 +1868,7 @@ paths:
         - name: index
           in: query
           description: Only the deletions up to this log entry. The default includes all that were acknowledged.
-          schema: {type: integer, format: int64, minimum: 0}
+          schema: {$ref: "#/components/schemas/Number"}
       responses:
         "200":
           description: Where the deleted content can still be.
@@ -1887,7 +1887,7 @@ paths:
         - name: index
           in: query
           description: Only the deletions up to this log entry. The default includes all that were acknowledged.
-          schema: {type: integer, format: int64, minimum: 0}
+          schema: {$ref: "#/components/schemas/Number"}
       responses:
         "200":
           description: Where the deleted content can still be.
@@ -2235,7 +2235,7 @@ paths:
               type: object
               additionalProperties: false
               properties:
-                until: {type: integer, format: int64, nullable: true, description: "Milliseconds since 1970, at most 400 days ahead. Not with waitMs."}
+                until: {type: integer, format: int64, nullable: true, minimum: 0, maximum: 9007199254740991, description: "Milliseconds since 1970, at most 400 days ahead. Not with waitMs."}
                 message: {type: boolean, nullable: true, description: The run's inbox is not empty.}
                 calls: {type: array, nullable: true, maxItems: 10000, description: One of the calls with these keys has ended., items: {type: string}}
                 waitMs: {type: integer, nullable: true, minimum: 0, maximum: 60000}
@@ -2299,6 +2299,7 @@ paths:
         terminal event, or else the result of RUN_FINISHED, or null. After 4 MiB of results, further calls show as not
         ended. If the child raises an interrupt, the call goes on in the run that resumes or dismisses it. Only a cancel or a
         timeout of the caller stops its children. The host needs write on the caller's thread.
+        A call with a wrong or unknown field gets no child. It ends with an error, and the other calls go on.
       requestBody:
         required: true
         content:
@@ -2436,7 +2437,7 @@ paths:
         - {name: model, in: query, description: "This model gets its own replies from the step records. It needs write on the thread, or on head and the runs that have replied.", schema: {type: string}}
         - {name: maxChars, in: query, description: "A binary file counts as an estimate. The files of the newest user message are sent even above it. Of what model and resultsAt add, it counts only the reasoning that the transcript shows.", schema: {type: integer, minimum: 1000, maximum: 10000000, default: 10000000}}
         - $ref: "#/components/parameters/Summarized"
-        - {name: at, in: query, description: "The number of events of head that the prompt includes. After a summary in that run, give the offset of its transcript.", schema: {type: integer, format: int64, minimum: 1, default: 1}}
+        - {name: at, in: query, description: "The number of events of head that the prompt includes. After a summary in that run, give the offset of its transcript.", schema: {type: integer, format: int64, minimum: 1, maximum: 9007199254740991, default: 1}}
         - {name: resultsAt, in: query, description: "The calls get the results that resultsHead has before this offset.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: resultsHead, in: query, description: "The default is head.", schema: {$ref: "#/components/schemas/Id"}}
         - {name: leftOut, in: query, description: "The attachments that a note replaces, separated by commas. Each is the first 8 hex digits of the SHA-256 of a message's id, a dot, and the index of the part. That is 0 for a picture.", schema: {type: string}}
@@ -2564,7 +2565,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: {type: object, required: [ms], additionalProperties: false, properties: {ms: {type: integer, format: int64, minimum: 0, description: At most 400 days.}}}
+            schema: {type: object, required: [ms], additionalProperties: false, properties: {ms: {type: integer, format: int64, minimum: 0, maximum: 34560000000, description: At most 400 days.}}}
       responses:
         "200":
           description: The time of the log, and the sum of all skips.
@@ -2805,7 +2806,7 @@ components:
         cancelRequested: {type: boolean}
         open: {$ref: "#/components/schemas/Open"}
         skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}
-    Term: {type: object, properties: {leaseMs: {$ref: "#/components/schemas/Number"}}}
+    Term: {type: object, properties: {leaseMs: {$ref: "#/components/schemas/LeaseMs"}}}
     LeaseAnswers:
       type: object
       required: [runs]
@@ -2875,8 +2876,9 @@ components:
             name: {type: string}
             arguments: {type: string, description: JSON text. It is incomplete while the call is streaming.}
     MissingRunId: {type: string, description: "The run at which the chain of parentRunIds stopped, because it does not belong to the thread or was deleted."}
-    Id: {type: string, minLength: 1, maxLength: 256}
+    Id: {type: string, minLength: 1, maxLength: 256, description: 'At most 256 bytes of UTF-8, without control characters. It cannot be "." or "..".'}
     Number: {type: integer, format: int64, minimum: 0, maximum: 9007199254740991}
+    LeaseMs: {type: integer, format: int64, minimum: 1000, maximum: 600000}
     Status: {type: string, enum: [running, completed, waiting, cancelled, failed, lost]}
     Event:
       type: object
@@ -2986,7 +2988,7 @@ components:
         started: {type: boolean, nullable: true, description: "With false, no RUN_STARTED is written. Default true."}
         onBusy: {type: string, nullable: true, enum: [allow, reject, enqueue, interrupt, null]}
         agent: {type: string, nullable: true, minLength: 1, maxLength: 256, description: Only claims for this name get the run.}
-        startAt: {type: integer, format: int64, nullable: true, minimum: 0, description: "The run waits until this time, in ms since 1970. At most 400 days ahead. The run shows it in the log's time."}
+        startAt: {type: integer, format: int64, nullable: true, minimum: 0, maximum: 9007199254740991, description: "The run waits until this time, in ms since 1970. At most 400 days ahead. The run shows it in the log's time."}
         limit: {type: object, nullable: true, allOf: [{$ref: "#/components/schemas/Limit"}]}
         keepWaiting: {type: boolean, nullable: true, description: "The run never ends as lost, however long no host is alive. It overrides takeoverMs. Children, resumed runs and retries inherit it."}
         priority: {type: string, nullable: true, enum: [high, normal, low, null], description: "The order among the ready runs of one tenant. It needs the same permission as limit. Children, resumed runs and retries inherit it."}
@@ -3124,6 +3126,7 @@ components:
       properties:
         cron:
           type: string
+          minLength: 1
           maxLength: 512
           description: >-
             Five fields: minute, hour, day, month and weekday. If day and weekday both begin without *, either one is enough.
@@ -3200,7 +3203,7 @@ components:
       required: [maxAgeMs, maxRuns]
       properties:
         maxAgeMs: {type: integer, format: int64, nullable: true, minimum: 60000, maximum: 3153600000000, description: "How long a run is kept after its end. null: no limit."}
-        maxRuns: {type: integer, format: int64, nullable: true, minimum: 1, description: "How many ended runs are kept. The runs that ended last are kept. null: no limit."}
+        maxRuns: {type: integer, format: int64, nullable: true, minimum: 1, maximum: 9007199254740991, description: "How many ended runs are kept. The runs that ended last are kept. null: no limit."}
         forgetAfterMs:
           type: integer
           format: int64
