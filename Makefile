@@ -1,8 +1,8 @@
 .DEFAULT_GOAL := help
-.PHONY: help build check test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks prerelease release notices ci
+.PHONY: help build check test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks frameworks-js frameworks-python prerelease release notices ci
 
 help: ## list the targets
-	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
+	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 19
 
 build: ## build bin/runlog
 	go build -tags nomsgpack -o bin/runlog ./cmd/runlog
@@ -75,7 +75,7 @@ chats: ## play random chats with and without summaries (CHATS=5 FIRST=1)
 	conformance/install models
 	PATH="$$(scripts/node22.sh):$$PATH" CHATS=$(or $(CHATS),5) FIRST=$(or $(FIRST),1) node conformance/models/summaries.test.js
 
-traces: ## test the traces of runs with the receiver of the OpenTelemetry Collector and with its SDKs (needs Node and micromamba)
+traces: ## test the traces of runs with the receiver of the OpenTelemetry Collector and with its SDKs (needs Node, and uv or python3)
 	./conformance/traces/run
 
 llama: ## test the durable fetch and the histories with the real llama-server (needs Node and micromamba)
@@ -84,8 +84,13 @@ llama: ## test the durable fetch and the histories with the real llama-server (n
 agents: ## kill the hosts of Claude Code, Codex, Gemini CLI, opencode and Qwen Code in each situation (AGENTS="claude codex")
 	AGENTS="$(AGENTS)" ./conformance/host/agents/run long
 
-frameworks: ## the Python integrations with the newest releases of their frameworks (needs PyPI)
-	python/check newest
+frameworks: frameworks-js frameworks-python ## test the adapters with the newest releases of their frameworks
+
+frameworks-js: ## only those in JavaScript (SUITES="js models")
+	conformance/unlocked $(SUITES)
+
+frameworks-python: ## only those in Python
+	python/check unlocked
 
 prerelease: ## what CI leaves out: mutations, all races, and the checks of the release, deployments and benchmarks
 	.ci/prerelease

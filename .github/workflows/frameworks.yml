@@ -1,0 +1,40 @@
+# CI tests locked versions. This workflow finds the new releases of frameworks that break an adapter.
+name: Frameworks
+
+on:
+  schedule:
+    - cron: "23 4 * * MON"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  adapters:
+    name: ${{ matrix.language }}
+    strategy:
+      fail-fast: false
+      matrix:
+        language: [js, python]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # tests build earlier commits
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 22
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Install the same npm as CI
+        run: npm install --global npm@11
+      - run: make "$TARGET"
+        env:
+          TARGET: frameworks-${{ matrix.language }}
