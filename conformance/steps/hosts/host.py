@@ -63,7 +63,8 @@ async def serve(job: int, log: runlog.Client, options: Json) -> None:
         return interpreter.result
 
     try:
-        chosen = {name: options[name] for name in ("agent", "prefix", "concurrency", "result") if name in options}
+        names = ["agent", "prefix", "concurrency", "result"]
+        chosen = {name: options[name] for name in names if name in options}
         if options.get("declared"):
             chosen["agent"] = runlog.TypedAgent(options["agent"], dict)
         if limits := options.get("summarize"):

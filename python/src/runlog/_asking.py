@@ -34,7 +34,7 @@ class Asking:
     async def ask(self, members: Json, key: str | None) -> str:
         """Creates a run with the members that are not None, and returns its id."""
         body = without_none(members)
-        new = [name for name in ("agent", "startAt", "limit") if name in body]
+        new: list[str] = [name for name in ("agent", "startAt", "limit") if name in body]
         new += [f"onBusy: {body['onBusy']}"] if body.get("onBusy") in ("enqueue", "interrupt") else []
         if of_jobs := [name for name in ("keepWaiting", "priority") if name in body]:
             await self._levels.require(JOBS, ", ".join(of_jobs))

@@ -185,7 +185,7 @@ def _parts_of(choice: Json) -> Iterator[Json]:
             deltas.append({"tool_calls": [{"index": call["index"], kind: {member: arguments}}]})
         else:
             deltas.append({"tool_calls": [call]})
-    parts = [{"index": choice["index"], "delta": one, "finish_reason": None} for one in deltas]
+    parts: list[Json] = [{"index": choice["index"], "delta": one, "finish_reason": None} for one in deltas]
     if choice.get("logprobs") and len(parts) > 1:  # they belong to the text
         next((part for part in parts if part["delta"].get("content")), parts[-1])["logprobs"] = choice["logprobs"]
         choice = choice | {"logprobs": None}
