@@ -26,6 +26,8 @@ DAY = 86_400
 TWO_INTERRUPTS = json.loads((TESTS / "../../conformance/two-interrupts.json").read_text())
 ANSWERS = [(row["payload"], row["means"]) for row in json.loads((TESTS / "../../conformance/answers.json").read_text())]
 
+_SLOW_IMPORTS = ("agents", "anthropic", "google.genai", "httpx", "langgraph.prebuilt", "openai")
+
 
 async def until(condition: Callable[[], Any]) -> Any:
     """Returns the first true value of a function, which may be async."""
@@ -203,7 +205,7 @@ class Stage:
     async def _hanging(self, agent: Any, run_id: str, point: str, env: dict[str, str]) -> AsyncIterator[None]:
         # A framework takes seconds to import, so these hosts are forks of a process that has imported it.
         forks = multiprocessing.get_context("forkserver")
-        forks.set_forkserver_preload(["agents", "langgraph.prebuilt", "httpx"])
+        forks.set_forkserver_preload([name for name in _SLOW_IMPORTS if name in sys.modules])
         arguments = [agent.__module__, agent.__name__, run_id, *self.cluster.urls]
         process = forks.Process(target=host.main, args=(arguments, {**os.environ, **env, "HANG_AT": point}))
         before = ledger.entries().count(point)

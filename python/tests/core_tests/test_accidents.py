@@ -86,6 +86,7 @@ async def test_an_accident_outside_steps_fails_the_run(stage: Stage) -> None:
         assert (type(outcome.error), record["failure"]["name"]) == (kind, kind.__name__)
 
 
+@pytest.mark.short
 async def test_an_exit_in_a_task_group_of_anyio_cancels_the_group_and_fails_the_step(stage: Stage) -> None:
     async def group(_: runlog.Step) -> None:
         async with anyio.create_task_group() as tasks:
@@ -152,6 +153,7 @@ async def leaves_much_behind(run: runlog.Run) -> None:
     assert not background.done()
 
 
+@pytest.mark.short
 async def test_functions_that_hang_do_not_keep_the_process_alive(stage: Stage) -> None:
     process = stage.spawn(leaves_much_behind, await stage.ask())
     assert (await asyncio.to_thread(process.communicate, timeout=300))[0] == "completed\n"
@@ -274,6 +276,7 @@ async def test_steps_from_threads_belong_to_the_step_that_has_started_them(stage
 
 
 @pytest.mark.parametrize("way", ["async", "resists", "thread"])
+@pytest.mark.short
 async def test_a_timeout_ends_an_attempt_whatever_its_function_does(
     stage: Stage, test_over: asyncio.Event, way: str
 ) -> None:

@@ -103,6 +103,7 @@ def test_records_of_older_hosts_and_other_languages(members: Any, cause: runlog.
     assert getattr(error.__cause__, "code", None) == cause.code
 
 
+@pytest.mark.short
 def test_a_group_names_and_keeps_its_members() -> None:
     group = ExceptionGroup("tasks", [ExceptionGroup("inner", [CardDeclined("no funds", code="funds")])])
     error = error_of(stored(group), "run")

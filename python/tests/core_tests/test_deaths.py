@@ -21,6 +21,7 @@ async def assert_one_conversation(stage: Stage, outcome: runlog.Outcome) -> None
     assert set(await stage.contents("tool")) == {'{"celsius":21}', booking}
 
 
+@pytest.mark.short
 async def test_a_paused_host_is_fenced_and_stores_nothing(stage: Stage) -> None:
     run_id = await stage.ask()
     paused = await stage.hang(travel.agent, run_id, "model 1")
@@ -134,6 +135,7 @@ async def test_closing_the_client_ends_serve(stage: Stage) -> None:
     assert (lease["state"], ledger.entries()) == ("released", ["hangs", "stopped"])
 
 
+@pytest.mark.short
 async def test_ctrl_c_releases_the_run(stage: Stage) -> None:
     run_id = await stage.ask()
     process = await stage.hang(travel.agent, "-", "between")
@@ -143,6 +145,7 @@ async def test_ctrl_c_releases_the_run(stage: Stage) -> None:
     assert stage.cluster.step_records(run_id)[-1] == {"released": True}
 
 
+@pytest.mark.short
 async def test_a_cancel_stops_the_agent_and_closes_its_calls(stage: Stage) -> None:
     run_id = await stage.ask()
     process = await stage.hang(travel.agent, run_id, "book")

@@ -38,6 +38,7 @@ async def test_the_last_step_completes_the_run_and_the_queue_stays(stage: Stage)
     assert (await stage.log.run(second))["wait"] == {"for": "host"}
 
 
+@pytest.mark.short
 async def test_a_step_that_is_held_back_has_no_timeout(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> None:
         async def slow(_: runlog.Step) -> None:

@@ -75,6 +75,7 @@ async def test_each_request_has_the_current_headers(stage: Stage) -> None:
             runlog.Client(url, access="rlk_1", headers=wrong)
 
 
+@pytest.mark.short
 def test_mocks_know_the_methods_that_are_async() -> None:
     log = mock.create_autospec(runlog.Client, instance=True)
     assert isinstance(log.ask, mock.AsyncMock)

@@ -42,6 +42,7 @@ async def say(stage: Stage, run: runlog.Run) -> None:
 @pytest.mark.parametrize("race", [with_wait, with_as_completed])
 @pytest.mark.parametrize("is_awaited_again", [False, True])
 @pytest.mark.parametrize("is_wrapped", [False, True])
+@pytest.mark.short
 async def test_an_inbox_that_has_lost_takes_nothing_until_it_is_awaited(
     stage: Stage, race: Any, is_awaited_again: bool, is_wrapped: bool
 ) -> None:
@@ -74,6 +75,7 @@ async def test_a_listener_and_gather_still_get_messages(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("way", ["timeout", "cancel"])
+@pytest.mark.short
 async def test_an_inbox_that_is_cancelled_while_it_takes_a_message_returns_it(stage: Stage, way: str) -> None:
     has_read = threading.Event()
 

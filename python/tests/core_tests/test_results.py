@@ -87,6 +87,7 @@ VALUES = [
 ]
 
 
+@pytest.mark.short
 async def test_each_host_gets_the_types_of_a_result(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> list[Any]:
         results = [await run.step("value", lambda _, value=value: value) for value in VALUES]

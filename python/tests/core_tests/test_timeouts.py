@@ -30,6 +30,7 @@ async def _anyio(work: Any) -> None:
 
 
 @pytest.mark.parametrize("limit", [_wait_for, _anyio, pytest.param(_timeout, marks=needs_3_11)])
+@pytest.mark.short
 async def test_a_timeout_keeps_the_run_and_expires_on_each_host(stage: Stage, limit: Any) -> None:
     async def agent(run: runlog.Run) -> None:
         for work in (lambda: run.sleep("long", DAY), lambda: run.call("child", {}, agent="nobody")):

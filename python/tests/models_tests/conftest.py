@@ -16,6 +16,11 @@ def mock_url() -> Iterator[str]:
         yield mock.stdout.readline().strip()  # it ends when its input closes
 
 
+@pytest.fixture(autouse=True)
+def _no_telemetry(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("DO_NOT_TRACK", "1")  # Pydantic AI would look for a newer release
+
+
 @pytest.fixture
 async def providers(mock_url: str) -> AsyncIterator[Providers]:
     yield (providers := Providers(mock_url))

@@ -21,6 +21,7 @@ FORMATS = ("openai", "responses", "anthropic", "gemini")
 REFUSALS = (openai.APIStatusError, anthropic.APIStatusError, genai.errors.APIError)
 QUICK: runlog.Retry = {"attempts": 3, "delay": 0.001}
 
+_OPENAI_HTTP = httpx2 if issubclass(openai.DefaultHttpxClient, httpx2.Client) else httpx
 _NO_TRUST = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # loading certificates takes longer than a test
 _control = httpx.Client(verify=_NO_TRUST)
 
@@ -46,11 +47,11 @@ class Model:
 
     @property
     def openai(self) -> openai.AsyncOpenAI:
-        return openai.AsyncOpenAI(base_url=self.url, api_key=KEY, http_client=self.http(httpx.AsyncClient))
+        return openai.AsyncOpenAI(base_url=self.url, api_key=KEY, http_client=self.http(_OPENAI_HTTP.AsyncClient))
 
     @property
     def blocking_openai(self) -> "openai.OpenAI":
-        return openai.OpenAI(base_url=self.url, api_key=KEY, http_client=self.http(httpx.Client))
+        return openai.OpenAI(base_url=self.url, api_key=KEY, http_client=self.http(_OPENAI_HTTP.Client))
 
     @property
     def anthropic(self) -> anthropic.AsyncAnthropic:

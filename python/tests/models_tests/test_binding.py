@@ -12,6 +12,7 @@ from typing import Any
 import httpx
 import pytest
 from loops import play
+from meeting import Meeting
 
 import runlog
 from runlog.models import DurableTransport, bind_to_run, durable_tool, transport_for
@@ -96,7 +97,7 @@ async def test_a_bound_function_has_the_variables_of_its_place(stage: Stage) -> 
 async def test_only_open_runs_that_share_the_unbound_form_warn(
     stage: Stage, warned: pytest.LogCaptureFixture, is_bound: bool, together: int, warnings: int
 ) -> None:
-    meeting = asyncio.Barrier(together)
+    meeting = Meeting(together)
 
     async def agent(run: runlog.Run) -> None:
         await ask(transport_for(run, PROVIDER) if is_bound else DurableTransport(PROVIDER))

@@ -58,10 +58,10 @@ async def ask(model: Model, format: str, prompt: list[Any], stream: bool) -> lis
     return [answer.choices[0].message] if format == "openai" else answer.output
 
 
-async def results_for(format: str, said: list[Any]) -> list[Any]:
+async def results_for(format: str, said: list[Any], tool: Any = charge) -> list[Any]:
     async def paid(arguments: Any) -> str:
         given = json.loads(arguments) if isinstance(arguments, str) else arguments
-        return json.dumps(await charge(**given), separators=(",", ":"))
+        return json.dumps(await tool(**given), separators=(",", ":"))
 
     if format == "openai":
         calls = said[0].tool_calls or ()
@@ -74,7 +74,7 @@ async def results_for(format: str, said: list[Any]) -> list[Any]:
         blocks = [{"type": "tool_result", "tool_use_id": c.id, "content": await paid(c.input)} for c in calls]
         return [{"role": "user", "content": blocks}] if calls else []
     calls = [part.function_call for part in said[0]["parts"] if part.function_call]
-    results = [{"id": c.id, "name": c.name, "response": {"result": await charge(**c.args)}} for c in calls]
+    results = [{"id": c.id, "name": c.name, "response": {"result": await tool(**c.args)}} for c in calls]
     return [{"role": "user", "parts": [{"functionResponse": one} for one in results]}] if calls else []
 
 

@@ -13,6 +13,7 @@ import httpx
 import pytest
 from fastapi.concurrency import run_in_threadpool
 from loops import in_each_loop, play
+from meeting import Meeting
 from workers import Workers
 
 import runlog
@@ -118,7 +119,7 @@ class Process:
 @pytest.mark.parametrize("first", ["tenant", "outsider"])
 def test_no_word_reaches_another_log(cluster: Cluster, new_loop: Any, first: str) -> None:
     async def scene(stage: Stage) -> None:
-        process, meeting = Process(), asyncio.Barrier(3)
+        process, meeting = Process(), Meeting(3)
 
         async def agent(run: runlog.Run) -> None:
             word = run.messages[0]["content"]

@@ -1,4 +1,4 @@
-"""uvloop hides its timers, so a host cannot see the timeouts of an agent. Only this environment has uvloop."""
+"""uvloop hides its timers, so a host cannot see the timeouts of an agent."""
 
 import asyncio
 
@@ -13,7 +13,7 @@ from stage import DAY, Stage, until
 
 def test_a_timeout_expires_while_the_host_has_room(cluster: Cluster) -> None:
     async def agent(run: runlog.Run) -> int:
-        with pytest.raises(TimeoutError):
+        with pytest.raises(asyncio.TimeoutError):
             await asyncio.wait_for(run.inbox("message", wait=DAY), 0.5)
         return run.epoch
 
