@@ -4,10 +4,16 @@ import asyncio
 import dataclasses
 import functools
 import json
+import os
+import sys
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
+import agents
+import pytest
 from agents import Agent, ItemHelpers, Runner, RunResult, ToolApprovalItem
+from agents.mcp import MCPServerStdio
 from provider import NONCE, Provider, Say
 
 import ledger
@@ -19,6 +25,14 @@ from stage import Stage
 
 SECRET = "SECRET"
 """No event of the log may contain this word."""
+
+NEWER = pytest.mark.skipif(not hasattr(agents, "RunInputQueue"), reason="needs a newer version of the SDK")
+
+
+def mcp_server(**options: Any) -> MCPServerStdio:
+    script = str(Path(__file__).with_name("mcp_server.py"))
+    process: Any = {"command": sys.executable, "args": [script], "env": {"LEDGER": os.environ["LEDGER"]}}
+    return MCPServerStdio(process, client_session_timeout_seconds=300, require_approval={"order": "always"}, **options)
 
 
 @dataclasses.dataclass
@@ -32,6 +46,9 @@ class Feature:
     """Gets the name of a tool."""
     start_with_last_agent: bool = False
     needs_mcp: bool = False
+    is_newer: bool = False
+    error: str = "Tripwire"
+    """A part of the name of the only exception with which a turn may end."""
 
 
 @dataclasses.dataclass

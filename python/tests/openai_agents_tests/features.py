@@ -160,7 +160,7 @@ def error_handler(world: World) -> Agent[Any]:
     return world.agent("desk", {"Go": call("look")}, tools=[tool(world, "look")])
 
 
-@feature(CUT_OFF, texts=("Go",))
+@feature(CUT_OFF, texts=("Go",), error="ModelBehaviorError")  # newer versions raise it
 def token_limit(world: World) -> Agent[Any]:
     writer = world.agent("writer", {"Write": Say("It was NONCE", status="incomplete")})
     script = {"Go": call("writer", input="Write"), "writer": Say("Chapter NONCE", status="incomplete")}
@@ -247,6 +247,25 @@ def approval_two_levels_down(world: World) -> Agent[Any]:
     clerk = world.agent("clerk", {"Pay": call("pay")}, tools=[tool(world, "pay", needs_approval=True)])
     chief = world.agent("chief", {"Ask": call("clerk", input="Pay")}, tools=[as_tool(clerk)])
     return world.agent("desk", {"Go": call("chief", input="Ask")}, tools=[as_tool(chief)])
+
+
+def paying_twice(world: World, cue: str) -> Agent[Any]:
+    """Calls `pay` and `wipe` again after another approval, so a stored state must have kept their decisions."""
+    tools = [tool(world, name, needs_approval=True) for name in ("pay", "wipe", "sign")]
+    script = {cue: call("wipe", "pay"), "pay": call("sign"), "sign": call("pay", "wipe", "look")}
+    return world.agent("clerk", script, tools=[*tools, tool(world, "look")])
+
+
+@feature(APPROVALS, decide=lambda name: {"approved": name != "wipe", "always": True}, texts=("Go",))
+def lasting_decisions_after_a_handoff(world: World) -> Agent[Any]:
+    clerk = paying_twice(world, "transfer_to_clerk")
+    return world.agent("desk", {"Go": call("transfer_to_clerk")}, handoffs=[clerk], tools=[as_tool(clerk)])
+
+
+@feature(APPROVALS, decide=lambda name: {"approved": name != "wipe", "always": True}, texts=("Go",))
+def lasting_decisions_of_an_inner_agent(world: World) -> Agent[Any]:
+    clerk = as_tool(paying_twice(world, "Pay"), on_stream=lambda _: None)
+    return world.agent("desk", {"Go": call("clerk", input="Pay")}, tools=[clerk])
 
 
 @feature(MCP, needs_mcp=True)

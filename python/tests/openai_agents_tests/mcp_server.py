@@ -3,9 +3,12 @@
 import asyncio
 import os
 
-from mcp.server.fastmcp import FastMCP
+try:
+    from mcp.server.mcpserver import MCPServer
+except ImportError:  # mcp 1
+    from mcp.server.fastmcp import FastMCP as MCPServer
 
-server = FastMCP("shop", log_level="ERROR")
+server = MCPServer("shop", log_level="ERROR")
 
 
 def note(entry: str) -> None:

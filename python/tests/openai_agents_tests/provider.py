@@ -56,11 +56,13 @@ class Provider:
     def model(self, name: str, script: dict[str, Say | str] | None = None, *, chat: bool = False) -> Any:
         """The keys of a script are the user's last text, or the name of the last tool with a result."""
         self._scripts[name] = script or {}
+        return (OpenAIChatCompletionsModel if chat else OpenAIResponsesModel)(name, self.client())
+
+    def client(self) -> AsyncOpenAI:
         http: Any = httpx.AsyncClient(transport=httpx.MockTransport(self._respond))
-        client = AsyncOpenAI(
+        return AsyncOpenAI(
             api_key="none", base_url="http://127.0.0.1/v1", http_client=http, max_retries=len(self.faults)
         )
-        return (OpenAIChatCompletionsModel if chat else OpenAIResponsesModel)(name, client)
 
     def labelled(self, value: Any) -> str:
         return NONCE.sub(lambda found: self.labels[found[0]], json.dumps(value, sort_keys=True, default=repr))

@@ -96,7 +96,8 @@ async def exits_async() -> str:
 
 @pytest.mark.parametrize(("fn", "options"), [(exits, {}), (exits_async, {}), (exits_async, {"timeout": DAY})])
 async def test_the_model_learns_of_the_exit_of_a_tool(stage: Stage, fn: Any, options: Any) -> None:
-    agent = assistant(tools=[function_tool(fn, name_override="exits", **options)])
+    tool = function_tool(fn, name_override="exits", failure_error_function=lambda _, error: str(error), **options)
+    agent = assistant(tools=[tool])
     await stage.turn(lambda run: invoke(run, agent), "!exits")
     [result] = await stage.messages("tool")
     assert ("SystemExit: 2" in result["content"], result["metadata"]) == (True, {"failed": True})

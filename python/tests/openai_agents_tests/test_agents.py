@@ -13,9 +13,11 @@ from agents import (
     OpenAIChatCompletionsModel,
     OpenAIProvider,
     RunConfig,
+    RunContextWrapper,
     ToolGuardrailFunctionOutput,
     ToolOutputImage,
     Usage,
+    default_tool_error_function,
     function_tool,
     tool_input_guardrail,
 )
@@ -155,7 +157,8 @@ async def test_results_that_the_sdk_makes_reach_the_log(stage: Stage) -> None:
     await stage.turn(runs(tools=[guarded, slow, broken]), "!guarded !slow !broken")
     sent = [item["output"] for item in requests()[-1]["input"][-3:]]
     assert sorted(await stage.contents("tool")) == sorted(sent)
-    assert [sent[0], "timed out" in sent[1], "no such city" in sent[2]] == ["not allowed", True, True]
+    failure = default_tool_error_function(RunContextWrapper(None), ValueError("no such city"))
+    assert [sent[0], "timed out" in sent[1], sent[2]] == ["not allowed", True, failure]
 
 
 @function_tool(failure_error_function=lambda _context, _error: "Sorry.")

@@ -1,6 +1,7 @@
 """The crash test with an agent of the SDK."""
 
 import asyncio
+import dataclasses
 from typing import Any
 
 import assistant
@@ -12,7 +13,7 @@ import ledger
 import runlog
 from runlog.openai_agents import invoke
 from runlog.testing import Effect, crash_test
-from stage import Stage, question
+from stage import INTERRUPTED, Stage, answer, question
 
 
 @pytest.mark.usefixtures("kit")
@@ -29,6 +30,24 @@ async def test_an_agent_with_an_approval() -> None:
         return lambda run: invoke(run, Agent("assistant", model=model, tools=[pay]))
 
     assert (await crash_test(create, input=question("Go"), answer=lambda _: {"approved": True})).points >= 15
+
+
+async def asks_first(run: runlog.Run) -> None:
+    pay = dataclasses.replace(assistant.pay, needs_approval=True)
+    await invoke(run, assistant.assistant(tools=[pay]), no_repeat=["pay"], max_turns=20, store_instructions=True)
+    await ledger.reach("after")
+
+
+@pytest.mark.short
+@pytest.mark.parametrize(("point", "result"), [("pay", INTERRUPTED), ("model 2", "paid")])
+async def test_kills_before_and_after_an_approval(stage: Stage, point: str, result: str) -> None:
+    await stage.kill_at(asks_first, run_id := await stage.ask("!pay"), "after")
+    await stage.take(asks_first, run_id, "waiting")
+    assert ledger.entries("pay") == []
+    await stage.kill_at(asks_first, run_id := await stage.ask(answer(*await stage.interrupts(), True)), point)
+    await stage.take(asks_first, run_id)
+    assert (ledger.entries("model 1"), ledger.entries("pay")) == (["model 1"], ["pay"])
+    assert await stage.contents("tool") == [assistant.requests()[-1]["input"][-1]["output"]] == [result]
 
 
 async def test_a_check_calls_no_model_and_no_tool(stage: Stage) -> None:

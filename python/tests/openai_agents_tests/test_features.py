@@ -1,12 +1,12 @@
 """An agent behaves the same with and without runlog, also if its host is lost at each point. Or it is refused."""
 
 import contextlib
+import importlib
 import json
-import os
-import sys
-from pathlib import Path
 from typing import Any
 
+import agents
+import newer_features  # noqa: F401  it adds to FEATURES
 import pytest
 from agents import (
     Agent,
@@ -14,13 +14,14 @@ from agents import (
     ComputerTool,
     HostedMCPTool,
     LocalShellTool,
+    ModelSettings,
+    RunConfig,
     RunContextWrapper,
     RunState,
     ShellTool,
     SQLiteSession,
 )
-from agents.mcp import MCPServerStdio
-from comparison import Turn, World
+from comparison import NEWER, Turn, World, mcp_server
 from features import FEATURES, tool
 from provider import call
 
@@ -29,12 +30,6 @@ import ledger
 from feature_table import Row
 from runlog.openai_agents import invoke
 from stage import INTERRUPTED, Stage
-
-
-def mcp_server() -> MCPServerStdio:
-    script = str(Path(__file__).with_name("mcp_server.py"))
-    process: Any = {"command": sys.executable, "args": [script], "env": {"LEDGER": os.environ["LEDGER"]}}
-    return MCPServerStdio(process, client_session_timeout_seconds=300, require_approval={"order": "always"})
 
 
 def check_results(world: World, turn: Turn, alone: World, expected: Turn) -> None:
@@ -46,14 +41,18 @@ def check_results(world: World, turn: Turn, alone: World, expected: Turn) -> Non
             assert str(json.loads(content)) == output
 
 
-@pytest.mark.parametrize("name", FEATURES)
+def marked(name: str) -> Any:
+    is_short = name in ("tools", "approvals", "approvals_of_inner_agents")
+    return pytest.param(name, marks=[NEWER] * FEATURES[name].is_newer + [pytest.mark.short] * is_short)
+
+
+@pytest.mark.parametrize("name", [*map(marked, FEATURES)])
 async def test_the_same_with_and_without_runlog(stage: Stage, name: str) -> None:
     feature = FEATURES[name]
     async with mcp_server() if feature.needs_mcp else contextlib.nullcontext() as mcp:
         await (alone := World(mcp)).alone(feature)
         expected = alone.observed()
-        expected_error = "ModelBehaviorError" if name == "token_limit" else "Tripwire"  # newer versions raise that
-        assert all(expected_error in turn.outcome for turn in alone.turns if isinstance(turn.outcome, str))
+        assert all(feature.error in turn.outcome for turn in alone.turns if isinstance(turn.outcome, str))
         # A new host repeats a model call that has failed. It would die there again and again.
         for kills in (False,) if alone.turns[0].outcome == "ModelBehaviorError" else (False, True):
             stage.thread_id += f":{kills}"
@@ -77,7 +76,7 @@ async def test_no_repeat_protects_the_tool_of_an_mcp_server(stage: Stage) -> Non
     assert (ledger.entries("mcp"), await stage.contents("tool")) == (["mcp ship"], [INTERRUPTED])
 
 
-LOCAL = Row("computer, shell and patch tools", False, "an [inner agent](#agents-inside-tools) may have them")
+LOCAL = Row("computer, shell, patch and custom tools", False, "an [inner agent](#agents-inside-tools) may have them")
 HOSTED_MCP = Row('`HostedMCPTool` without `require_approval="never"`', False)
 HISTORY = Row("`session`, `conversation_id`, `previous_response_id`", False, "the history comes from the log")
 STATE = Row("a `RunState` as `input`", False, "`invoke` stores and continues the state itself")
@@ -104,6 +103,30 @@ async def test_refused_before_the_first_model_call(stage: Stage, text: str, memb
     assert (type(error), text in str(error), world.provider.prompts) == (ValueError, True, [])
 
 
+def sandboxed() -> Any:
+    return importlib.import_module("agents.sandbox").SandboxAgent("coder").as_tool("coder", "Codes.")
+
+
+QUEUE = Row("`input_queue`", False, "use `steer=True`")
+OTHERS = Row("tool search, programmatic tool calling, sandbox agents, persistent reasoning", False)
+PERSISTENT: Any = {"experimental": {"persistent": {"deadline": "24h"}}}
+NEWER_REFUSED: list[tuple[Row, str, Any, Any]] = [
+    (LOCAL, "CustomTool", lambda: {"tools": [agents.CustomTool("sql", "Queries.", str)]}, dict),
+    (OTHERS, "ToolSearchTool", lambda: {"tools": [agents.ToolSearchTool()]}, dict),
+    (OTHERS, "ProgrammaticToolCallingTool", lambda: {"tools": [agents.ProgrammaticToolCallingTool()]}, dict),
+    (QUEUE, "input_queue", dict, lambda: {"run_config": RunConfig(input_queue=agents.RunInputQueue())}),
+    (OTHERS, "sandbox", lambda: {"tools": [sandboxed()]}, dict),
+    (OTHERS, "persistent", lambda: {"model_settings": ModelSettings(reasoning=PERSISTENT)}, dict),
+    (NAMES, "unique names", lambda: {"name": "desk", "mcp_config": {"tool_needs_approval": True}}, dict),
+]
+
+
+@NEWER
+@pytest.mark.parametrize(("text", "members", "options"), [pytest.param(*one[1:], id=one[1]) for one in NEWER_REFUSED])
+async def test_newer_features_that_are_refused(stage: Stage, text: str, members: Any, options: Any) -> None:
+    await test_refused_before_the_first_model_call(stage, text, members(), options())
+
+
 def test_the_table_in_the_readme() -> None:
-    rows = [feature.row for feature in FEATURES.values()] + [row for row, *_ in REFUSED]
+    rows = [feature.row for feature in FEATURES.values()] + [row for row, *_ in REFUSED + NEWER_REFUSED]
     feature_table.check("python/README.md", "openai-agents", rows)

@@ -68,6 +68,7 @@ async def test_answers_of_earlier_versions_have_no_layout(stage: Stage, monkeypa
     check_law(world)
 
 
+@pytest.mark.short
 @pytest.mark.parametrize("chat", [False, True])
 @pytest.mark.parametrize("faults", [["ends"], ["fails"], ["breaks"], ["breaks", "breaks"]], ids=" ".join)
 async def test_a_broken_stream_is_withdrawn_and_asked_again(stage: Stage, faults: list[str], chat: bool) -> None:

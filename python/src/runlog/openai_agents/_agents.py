@@ -11,7 +11,7 @@ from ._guardrails import durable_guardrails
 from ._handoffs import durable_handoff
 from ._invocation import Invocation
 from ._model import Proxy
-from ._private import current_agent, replace_current_agent, replace_open_calls
+from ._private import current_agent, replace_current_agent, replace_open_calls, share_decisions
 from ._refusals import check_agent
 from ._tools import durable_tool
 
@@ -58,9 +58,14 @@ class Copies:
 
         async def get_all_tools(context: RunContextWrapper[Any]) -> list[Any]:
             invocation.agent = original  # the SDK asks at the start of each turn. The tools of MCP servers are included
-            return [self._tool(tool) for tool in await original.get_all_tools(context)]
+            tools = await original.get_all_tools(context)
+            durable = {id(tool): self._tool(tool) for tool in tools}
+            # Just before a call, the SDK checks `is_enabled` again, but only for the objects in this list.
+            agent.tools = [durable.get(id(tool), tool) for tool in original.tools]
+            return [durable[id(tool)] for tool in tools]
 
         agent = self._agents[id(original)] = _copy_of(original, copy.copy(original))
+        share_decisions(agent, original)
         vars(agent)["get_all_tools"] = get_all_tools
         agent.model = self._model(original.model)
         agent.input_guardrails = durable_guardrails(invocation, original.input_guardrails)

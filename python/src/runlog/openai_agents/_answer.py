@@ -4,7 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import Any
 
-from agents import ModelResponse, Usage
+from agents import Model, ModelResponse, Usage
 from agents.items import TResponseOutputItem, TResponseStreamEvent
 from openai.types.responses import Response, ResponseCompletedEvent, ResponseOutputItemDoneEvent, ResponseUsage
 from openai.types.responses.response_usage import InputTokensDetails, OutputTokensDetails
@@ -91,6 +91,12 @@ def answer_value(id: str | None, model: str, output: Sequence[TResponseOutputIte
     return {"id": id, "model": model, "output": items, "usage": tokens_of(usage)}
 
 
+def turn_of(decision: object) -> Json:
+    """Returns the field `turn` of a step's value, if the model itself has decided how the run goes on."""
+    turn = without_none({name: getattr(decision, name, None) for name in ("end_turn", "checkpoint_reason")})
+    return {"turn": turn} if turn else {}
+
+
 def name_calls(items: list[Json], key: str, taken: set[str]) -> None:
     """Some providers give calls no id, or one id for different calls. The log and the steps need one for each.
 
@@ -112,7 +118,7 @@ def name_calls(items: list[Json], key: str, taken: set[str]) -> None:
 def response_of(value: Json) -> ModelResponse:
     """Returns the answer in the value of a step."""
     output = Response.construct(output=value["output"]).output  # like the OpenAI client, this accepts unknown members
-    return ModelResponse(output=output, usage=usage_of(value["usage"]), response_id=value["id"])
+    return ModelResponse(output, usage_of(value["usage"]), value["id"], **value.get("turn", {}))
 
 
 def as_input(items: list[Json]) -> list[Any]:
@@ -129,7 +135,8 @@ def last_events(value: Json) -> list[TResponseStreamEvent]:
         ResponseOutputItemDoneEvent.construct(type="response.output_item.done", item=item, output_index=index)
         for index, item in enumerate(answer.output)
     ]
-    return [*done, ResponseCompletedEvent.construct(type="response.completed", response=response)]
+    end = ResponseCompletedEvent.construct(type="response.completed", response=response)
+    return [*done, Model.with_turn_decision(end, **value["turn"]) if "turn" in value else end]
 
 
 def usage_of(tokens: Json) -> Usage:

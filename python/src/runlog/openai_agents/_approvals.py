@@ -20,7 +20,8 @@ from .._steps._execution import Execution
 from .._steps._function_task import perform
 from ._late import LateMessages
 from ._layout import METADATA
-from ._state import dump_state, load_state, paused_tools
+from ._private import set_first_agent
+from ._state import directory_of, dump_state, load_state, paused_tools
 
 _STEP = "%approvals"
 
@@ -55,6 +56,7 @@ class Approvals:
 
     async def ask(self, result: RunResult, metadata: Json) -> None:
         """Makes the run end as `waiting`, with one interrupt for each approval. Each gets `metadata`."""
+        set_first_agent(result, directory_of(self._agent))
         state = result.to_state()
         questions = [*_questions_of(state)]
 
@@ -79,18 +81,20 @@ class Approvals:
         state = await load_state(value["state"], self._agent, self._context)
         questions = [*_questions_of(state)]
         self.open_calls = {question.call_id for question in questions}
-        # The SDK knows an approval only by tool and call id. Two inner agents can have both in common.
+        # Older versions know an approval only by tool and call id. Two inner agents can have both in common.
         alike: defaultdict[object, list[_Question]] = defaultdict(list)
         for question in questions:
             alike[question.item.name, question.item.call_id].append(question)
         for group in alike.values():
             decisions = [self._decision(question) for question in group]
             if refusal := next((one for one in decisions if one and not one.approved), None):
-                state.reject(group[0].item, always_reject=refusal.always)
+                for question in group:
+                    state.reject(question.item, always_reject=refusal.always)
                 self.denied |= {question.id for question in group if question.id == question.call_id}
             elif all(decisions):
                 self.has_approval = True
-                state.approve(group[0].item, always_approve=all(one and one.always for one in decisions))
+                for question in group:
+                    state.approve(question.item, always_approve=all(one and one.always for one in decisions))
         return state
 
     def _decision(self, question: _Question) -> _Decision | None:

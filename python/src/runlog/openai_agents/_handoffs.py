@@ -6,6 +6,7 @@ from typing import Any
 
 from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
 
+from .._events import Json
 from .._runtime._calling import awaited
 from .._step import Attempt
 from .._steps._scopes import escape
@@ -16,39 +17,58 @@ from ._layout import METADATA
 from ._private import agent_of_handoff, set_agent_of_handoff
 
 
+class _Declined(Exception):
+    """Carries the text that the `failure_error_function` of a handoff has made inside its step."""
+
+
 def durable_handoff(
     invocation: Invocation, handoff: Handoff[Any, Any], copy_of: Callable[[Agent[Any]], Agent[Any]]
 ) -> Handoff[Any, Any]:
     """Returns a copy of a handoff whose `on_handoff` runs once, and that leads to the copy of its agent."""
     targets, is_fixed = targets_of(handoff), bool(agent_of_handoff(handoff))
+    describe_failure = getattr(handoff, "failure_error_function", None)
 
     async def invoke(context: RunContextWrapper[Any], arguments: str) -> Agent[Any]:
         chosen: list[Agent[Any]] = []
-        names: list[str | None] = []
+        record: Json = {}
 
-        async def work(attempt: Attempt) -> str:
-            chosen.append(agent := await handoff.on_invoke_handoff(context, arguments))
+        async def work(attempt: Attempt) -> Any:
+            try:
+                chosen.append(agent := await handoff.on_invoke_handoff(context, arguments))
+            except Exception as error:
+                if not describe_failure:
+                    raise
+                text = await awaited(describe_failure(context, error))
+                record["declined"] = attempt.members["declined"] = True
+                attempt.result_metadata = {"failed": True}
+                return text
             attempt.members["agent"], attempt.result_metadata = agent.name, {METADATA: {"handoff": agent.name}}
             return handoff.get_transfer_message(agent)
 
         if not invocation.caller.ended:
             id = invocation.id_of_step(next(one.call_id for one in invocation.calls if one.name == handoff.tool_name))
-            await invocation.step(
+            text = await invocation.step(
                 f"tool:{escape(id)}",
                 work,
                 label=handoff.tool_name,
                 context=context.context,
                 call_id=id if invocation.display else None,
-                recall=lambda record: names.append(record.get("agent")),
+                recall=record.update,
             )
             if invocation.display:
                 invocation.display.has_result(id)
-        found = chosen or [agent for agent in targets if names == [agent.name] or (names and is_fixed)]
+            if record.get("declined"):
+                raise _Declined(text)
+        found = chosen or [agent for agent in targets if record.get("agent") == agent.name or (record and is_fixed)]
         # A handoff of the user's own class can make its agent. Only its function can make that agent again.
         return copy_of(found[0] if len(found) == 1 else await handoff.on_invoke_handoff(context, arguments))
 
     copied = copy.copy(handoff)
     copied.on_invoke_handoff = invoke
+    if describe_failure:
+        copied.failure_error_function = lambda context, error: (
+            str(error) if isinstance(error, _Declined) else describe_failure(context, error)
+        )
     copies = [copy_of(agent) for agent in targets]
     if is_fixed:
         set_agent_of_handoff(copied, copies[0])

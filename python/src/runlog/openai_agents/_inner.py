@@ -23,7 +23,8 @@ from ._agents import Copies, config_of, original_of
 from ._answer import last_events, response_of
 from ._invocation import Invocation, current_caller
 from ._model import Ask, Proxy, Request, model_step
-from ._private import AgentRunner, sdk_runs, set_last_agent
+from ._private import AgentRunner, sdk_runs, set_first_agent, set_last_agent
+from ._refusals import check_inner_run
 from ._session import DurableSession
 from ._stream import Stream
 
@@ -43,18 +44,21 @@ class _Runner(AgentRunner):
 
     async def run(self, starting_agent: Agent[Any], input: Any, **options: Any) -> Any:
         with _prepared(starting_agent, input, options) as agent:
-            return _with_the_users_agent(await self._runner.run(agent, input, **options))
+            return _with_the_users_agents(agent, await self._runner.run(agent, input, **options))
 
     def run_sync(self, starting_agent: Agent[Any], input: Any, **options: Any) -> Any:
         with _prepared(starting_agent, input, options) as agent:
-            return _with_the_users_agent(self._runner.run_sync(agent, input, **options))
+            return _with_the_users_agents(agent, self._runner.run_sync(agent, input, **options))
 
     def run_streamed(self, starting_agent: Agent[Any], input: Any, **options: Any) -> Any:
         with _prepared(starting_agent, input, options) as agent:
-            return self._runner.run_streamed(agent, input, **options)
+            result = self._runner.run_streamed(agent, input, **options)
+        set_first_agent(result, original_of(agent))
+        return result
 
 
-def _with_the_users_agent(result: RunResult) -> RunResult:
+def _with_the_users_agents(first: Agent[Any], result: RunResult) -> RunResult:
+    set_first_agent(result, original_of(first))
     set_last_agent(result, original_of(result.last_agent))
     return result
 
@@ -75,6 +79,7 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
             current_caller.reset(token)
     else:
         config, prefix = config_of(options.get("run_config")), _prefix_of(caller.execution, agent, input)
+        check_inner_run(config)
         invocation = Invocation(caller, config, original_of(agent), prefix)
         copies = Copies(invocation, lambda model: _InnerModel(model, invocation))
         options["run_config"] = copies.config()

@@ -1,6 +1,7 @@
 """Model calls as steps."""
 
 import asyncio
+import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine
 from functools import partial
 from operator import attrgetter
@@ -22,7 +23,6 @@ from ._answer import Answer, name_calls, response_of
 from ._display import Display
 from ._invocation import Invocation, for_the_sdk
 from ._layout import order_of_results
-from ._private import MODEL_HOOKS
 from ._stream import Stream, name_of_model, usage_of_model
 
 Ask = Callable[[Stream], Coroutine[Any, Any, Json]]
@@ -112,8 +112,10 @@ class Proxy(Model):
         return self.original.stream_response(*arguments, **options)
 
 
-for _name in MODEL_HOOKS:
-    setattr(Proxy, _name, property(attrgetter(f"original.{_name}")))
+# `__getattr__` does not see the methods for which `Model` has a default.
+for _name, _ in inspect.getmembers(Model, inspect.isfunction):
+    if _name not in vars(Proxy):
+        setattr(Proxy, _name, property(attrgetter(f"original.{_name}")))
 
 
 class DurableModel(Proxy):
@@ -163,7 +165,8 @@ class DurableModel(Proxy):
         if order := order_of_results(options.get("input", [])):
             value["results"] = order
         await checked.wait()
-        if guarded and not any(item["type"] == "function_call" for item in value["output"]):
+        has_calls = any(item["type"] == "function_call" for item in value["output"])
+        if guarded and not has_calls and value.get("turn", {}).get("end_turn") is not False:
             return value | {"held": True}
         answer.finish(value)
         return value

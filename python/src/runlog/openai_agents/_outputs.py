@@ -1,14 +1,15 @@
 """What tools and guardrails return, as JSON."""
 
 import json
+from contextlib import suppress
 from typing import Any
 
-from agents import FunctionTool, ItemHelpers, ToolOutputFileContent, ToolOutputImage, ToolOutputText
+from agents import FunctionTool, ItemHelpers, ToolOutputFileContent, ToolOutputImage, ToolOutputText, UserError
 from openai.types.responses import ResponseFunctionToolCall
-from pydantic_core import to_jsonable_python
 
 from .._context._values import Unstorable, decode, encode
 from .._events import Json, to_bytes, to_text
+from ._private import output_schema_of
 
 HELD = "%held"
 """The only member of the value of a tool's step that has given its call no result."""
@@ -27,8 +28,9 @@ def storable(tool: FunctionTool, output: Any) -> Any:
     """Returns JSON from which the SDK makes the same input for the model as from the output itself."""
     if parts := parts_of(output):
         return [part.model_dump(exclude_none=True) for part in parts]
-    if getattr(tool, "output_json_schema", None):
-        return to_jsonable_python(output)
+    if schema := output_schema_of(tool):
+        with suppress(UserError):  # the SDK raises it again after the step
+            return for_the_model(output, **schema)
     try:
         is_json = repr(json.loads(to_text(output))) == repr(output)
     except (TypeError, ValueError):
@@ -36,10 +38,10 @@ def storable(tool: FunctionTool, output: Any) -> Any:
     return output if is_json and not (isinstance(output, dict) and HELD in output) else str(output)
 
 
-def for_the_model(output: Any) -> Any:
+def for_the_model(output: Any, **schema: Any) -> Any:
     """Returns what the SDK gives the model for the output of a tool."""
     call = ResponseFunctionToolCall(type="function_call", call_id="", name="", arguments="")
-    return ItemHelpers.tool_call_output_item(call, output)["output"]
+    return ItemHelpers.tool_call_output_item(call, output, **schema)["output"]
 
 
 def encoded(output: Any) -> Json:

@@ -1,16 +1,23 @@
-"""All names of the SDK that its documentation does not promise. The import fails if one of them is missing."""
+"""All names of the SDK that its documentation does not promise.
+
+The import fails if a name is missing that all supported versions have. The names of newer versions have no effect on
+older ones.
+"""
 
 import functools
+import json
 import weakref
 from collections.abc import AsyncIterator, Callable
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
 from agents import Agent, FunctionTool, Handoff, RunResult, RunState, Usage, function_tool
+from agents.result import RunResultBase
+from agents.tool_context import ToolContext
 
 from .._frameworks import Framework
 
-SDK = Framework("openai-agents", oldest="0.10", newest="0.22")
+SDK = Framework("openai-agents", oldest="0.10", newest="0.30")
 SDK.warn_if_untested()
 
 SDK.require(
@@ -48,6 +55,7 @@ sdk_tools = SDK.require(
     "agents.tool",
     "default_tool_timeout_error_message",
     "invoke_function_tool",
+    "maybe_invoke_function_tool_failure_error_function",
     "resolve_function_tool_failure_error_function",
     "set_function_tool_failure_error_function",
 )
@@ -62,9 +70,6 @@ tool_state = SDK.require(
 
 FAKE_RESPONSES_ID: str = SDK.require("agents.models.fake_id", "FAKE_RESPONSES_ID").FAKE_RESPONSES_ID
 
-MODEL_HOOKS = ("_cleanup_on_run_end", "close", "get_retry_advice")
-"""Some versions of `Model` have these methods, which do nothing there. A proxy must pass them on."""
-
 
 def agent_of_tool(tool: object) -> Any:
     """Returns the agent of a tool that `as_tool` has made, or None."""
@@ -74,6 +79,39 @@ def agent_of_tool(tool: object) -> Any:
 def function_of(tool: FunctionTool) -> object:
     """Returns the function whose closure has the user's function."""
     return getattr(tool.on_invoke_tool, "_invoke_tool_impl", tool.on_invoke_tool)
+
+
+def validation_changes(tool: FunctionTool, arguments: dict[str, Any]) -> bool:
+    """Reports whether the function of a tool may get other arguments than the model has sent, such as 9 for "9"."""
+    prepare = getattr(tool.on_invoke_tool, "prepare_arguments", None)
+    prepared = prepare(json.dumps(arguments), tool.name) if prepare else None
+    return prepared is not None and not prepared.unchanged
+
+
+def output_schema_of(tool: FunctionTool) -> dict[str, Any]:
+    """Returns the options of `ItemHelpers.tool_call_output_item` for a tool with an output schema, otherwise none."""
+    schema = getattr(tool, "output_json_schema", None)
+    return {"output_json_schema": schema, "output_type_adapter": tool._output_type_adapter} if schema else {}
+
+
+def skip_output_schema(context: ToolContext[Any]) -> None:
+    """Tells the SDK that the output of a call describes a failure, and so need not fit the tool's output schema."""
+    vars(context)["_function_tool_default_failure_handled"] = True
+
+
+def custom_data(context: ToolContext[Any]) -> Any:
+    """Returns what the `custom_data_extractor` of an MCP server has made of a call, or None."""
+    return getattr(context, "_custom_data", None)
+
+
+def set_custom_data(context: ToolContext[Any], data: Any) -> None:
+    """Restores what `custom_data` has returned."""
+    context._custom_data = data
+
+
+def turn_decision(event: object) -> object:
+    """Returns what `Model.with_turn_decision` has added to the last event of a stream, or None."""
+    return getattr(event, "_agents_control", None)
 
 
 def agent_of_handoff(handoff: Handoff[Any, Any]) -> Any:
@@ -94,6 +132,18 @@ def may_need_approval(mcp_server: object) -> bool:
 def set_last_agent(result: RunResult, agent: Agent[Any]) -> None:
     """Changes the `last_agent` of a result."""
     result._last_agent = agent
+
+
+def share_decisions(copied: Agent[Any], original: Agent[Any]) -> None:
+    """From 0.23 on, a decision about a tool belongs to an agent object. This makes a copy use those of its original."""
+    vars(copied)["_agents_public_agent"] = original
+
+
+def set_first_agent(result: RunResultBase, agent: Agent[Any]) -> None:
+    """The state of a result stores only the decisions of the agents that its first agent reaches."""
+    result._starting_agent_for_state = agent
+    if state := getattr(result, "_state", None):  # a streamed result has one
+        state._starting_agent = agent
 
 
 def current_agent(state: RunState[Any]) -> Agent[Any]:

@@ -11,32 +11,49 @@ from agents import (
     FunctionTool,
     HostedMCPTool,
     ImageGenerationTool,
+    ModelSettings,
     RunConfig,
     RunContextWrapper,
     RunState,
     WebSearchTool,
 )
+from pydantic_core import to_jsonable_python
 
+from .._warnings import warn_once
 from ._discovery import reachable, team_of
 from ._invocation import Invocation
 from ._private import may_need_approval
 
 _HOSTED_TOOLS = (CodeInterpreterTool, FileSearchTool, ImageGenerationTool, WebSearchTool)  # part of a model call
 _OTHER_HISTORIES = ("session", "conversation_id", "previous_response_id", "auto_previous_response_id")
+_UNSUPPORTED = {
+    "sandbox": "the run has a sandbox",
+    "input_queue": "a new host would lack the messages of input_queue. Use `steer` of `invoke`",
+}
 
 
 def check_run(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any]) -> None:
     """Raises ValueError if the arguments of `invoke` cannot work."""
     reasons = [f"the history comes from the log, not from {name}" for name in _OTHER_HISTORIES if options.get(name)]
-    if getattr(config, "sandbox", None):
-        reasons.append("the run has a sandbox")
+    team = team_of(agent)
+    reasons += _unsupported_in(config)
+    reasons += [f"the agent {one.name} needs a sandbox" for one in team if hasattr(one, "default_manifest")]
+    if any(_is_persistent(one.model_settings) for one in team) or _is_persistent(config.model_settings):
+        reasons.append("persistent reasoning pauses with a RunState")
     if isinstance(options.get("input"), RunState):
         reasons.append("the input is a RunState. Answer approvals with the `resume` of the next run")
-    if any(map(_may_ask, team := team_of(agent))):  # the SDK finds the agents of a stored state by their names
+    if any(map(_may_ask, team)):  # the SDK finds the agents of a stored state by their names
         names = Counter(one.name for one in team)
         reasons += [
             f"approvals need unique names, and several agents are {name!r}" for name in names if names[name] > 1
         ]
+    _refuse(reasons)
+
+
+def check_inner_run(config: RunConfig) -> None:
+    """Raises ValueError if the `run_config` of an inner agent cannot work."""
+    if reasons := _unsupported_in(config):
+        warn_once(f"an inner agent cannot run: {'; '.join(reasons)}")  # the SDK hides the exceptions of tools
     _refuse(reasons)
 
 
@@ -69,6 +86,15 @@ async def checked_names(no_repeat: Collection[str | FunctionTool], agent: Agent[
     return names
 
 
+def _unsupported_in(config: RunConfig) -> list[str]:
+    return [reason for name, reason in _UNSUPPORTED.items() if getattr(config, name, None) is not None]
+
+
+def _is_persistent(settings: ModelSettings | None) -> bool:
+    reasoning = to_jsonable_python(settings and settings.reasoning) or {}
+    return (reasoning.get("experimental") or {}).get("persistent") is not None
+
+
 def _check_protection(tools: Iterable[Any], no_repeat: frozenset[str]) -> None:
     for tool in tools:
         if tool.name in no_repeat and not isinstance(tool, FunctionTool):
@@ -78,7 +104,7 @@ def _check_protection(tools: Iterable[Any], no_repeat: frozenset[str]) -> None:
 
 
 def _may_ask(agent: Agent[Any]) -> bool:
-    servers = map(may_need_approval, agent.mcp_servers)
+    servers = [*map(may_need_approval, agent.mcp_servers), agent.mcp_config.get("tool_needs_approval")]
     return any(servers) or any(getattr(tool, "needs_approval", False) for tool in agent.tools)
 
 

@@ -1,5 +1,6 @@
 """The session of an inner agent. A new host reads the same history, and adds nothing twice."""
 
+import functools
 from typing import Any
 
 from pydantic_core import to_jsonable_python
@@ -27,9 +28,10 @@ class DurableSession:
         if name not in _STEPS or self._invocation.caller.ended:
             return method
 
+        @functools.wraps(method)  # the SDK passes the context only to methods with the parameter `wrapper`
         async def call(*arguments: Any, **options: Any) -> Any:
             async def work(attempt: Attempt) -> Any:
-                if name == "add_items" and attempt.step.attempt > 1 and await self._ends_with(*arguments):
+                if name == "add_items" and attempt.step.attempt > 1 and await self._ends_with(*arguments, **options):
                     return None
                 return to_jsonable_python(await awaited(method(*arguments, **options)))
 
@@ -37,5 +39,6 @@ class DurableSession:
 
         return call
 
-    async def _ends_with(self, items: list[Any]) -> bool:
-        return bool(to_jsonable_python(await self._session.get_items(len(items))) == to_jsonable_python(items))
+    async def _ends_with(self, items: list[Any], **options: Any) -> bool:
+        last = await self._session.get_items(len(items), **options)
+        return bool(to_jsonable_python(last) == to_jsonable_python(items))

@@ -37,8 +37,13 @@ def dump_state(state: RunState[Any]) -> str:
 async def load_state(stored: str, agent: Agent[Any], context: Any) -> RunState[Any]:
     """Returns the state of a run that began with an agent. It and its inner agents get a context."""
     data = json.loads(zlib.decompress(base64.b64decode(stored)))
-    directory = Agent(name="%runlog", handoffs=[*team_of(agent)])  # the SDK does not follow all handoffs by itself
+    directory = directory_of(agent)
     return await RunState.from_json(directory, data, context_deserializer=lambda _: context, strict_context=True)
+
+
+def directory_of(agent: Agent[Any]) -> Agent[Any]:
+    """Returns an agent from which the SDK finds all agents of a state. It does not follow all handoffs by itself."""
+    return Agent(name="%runlog", handoffs=[*team_of(agent)])
 
 
 def paused_tools(state: RunState[Any]) -> dict[str, Any]:

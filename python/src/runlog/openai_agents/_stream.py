@@ -8,8 +8,8 @@ from agents.items import TResponseOutputItem
 
 from .._breaks import is_break
 from .._events import Json
-from ._answer import answer_value, tokens_of
-from ._private import chunk_reader
+from ._answer import answer_value, tokens_of, turn_of
+from ._private import chunk_reader, turn_decision
 
 _PASSING = ("server_error", "rate_limit_exceeded")  # without a stream, these are statuses that the client repeats
 
@@ -37,7 +37,9 @@ class Stream:
                 self._add(event)
                 take(event)
         except Exception as error:
-            has_broken = is_break(error, has_begun=self._has_begun)
+            # With OpenAI's own address, the SDK raises for a stream of Chat Completions that lacks its last chunk.
+            is_cut_off = self._awaits_last_chunk and isinstance(error, ModelBehaviorError)
+            has_broken = is_cut_off or is_break(error, has_begun=self._has_begun)
             if not (self.end and has_broken):  # nothing is missing after the last event
                 self.is_broken |= has_broken
                 raise
@@ -47,12 +49,13 @@ class Stream:
             self.is_broken = True
             raise ModelBehaviorError("the model's stream ended before its answer was complete")
         response = self.end.response
-        return answer_value(response.id, getattr(response, "model", ""), response.output or self._items, response.usage)
+        model, output = getattr(response, "model", ""), response.output or self._items
+        return answer_value(response.id, model, output, response.usage) | turn_of(turn_decision(self.end))
 
     def value_of(self, response: ModelResponse) -> Json:
         """Returns the value of the step for an answer that came as a whole."""
         self.usage = usage_of_model(self._name, tokens_of(response.usage))
-        return answer_value(response.response_id, self._name, response.output, response.usage)
+        return answer_value(response.response_id, self._name, response.output, response.usage) | turn_of(response)
 
     def _add(self, event: Any) -> None:
         self._has_begun = True

@@ -3,7 +3,7 @@
 import copy
 from typing import Any
 
-from agents import FunctionTool, Usage
+from agents import FunctionTool, Usage, default_tool_error_function
 from agents.tool import ToolErrorFunction
 from agents.tool_context import ToolContext
 
@@ -18,7 +18,17 @@ from ._guardrails import durable_guardrails
 from ._invocation import Invocation
 from ._layout import METADATA
 from ._outputs import HELD, decoded, encoded, for_the_model, parts_of, storable
-from ._private import agent_of_tool, sdk_tools, set_usage, tool_state
+from ._private import (
+    agent_of_tool,
+    custom_data,
+    output_schema_of,
+    sdk_tools,
+    set_custom_data,
+    set_usage,
+    skip_output_schema,
+    tool_state,
+    validation_changes,
+)
 from ._state import Paused, dump_state, load_state
 
 _INNER_USAGE = "innerUsage"  # the `usage` of a record counts for the run, and the inner steps have these tokens already
@@ -36,10 +46,22 @@ def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
 
     durable = copy.copy(tool)
     durable.on_invoke_tool = invoke
+    durable.needs_approval = _approval_rule(tool)
     durable.timeout_seconds = None  # the limit applies inside the step, so that a timeout is its recorded result
     durable.tool_input_guardrails = durable_guardrails(invocation, tool.tool_input_guardrails)
     durable.tool_output_guardrails = durable_guardrails(invocation, tool.tool_output_guardrails)
     return durable
+
+
+def _approval_rule(tool: FunctionTool) -> Any:
+    """The SDK always asks if `needs_approval` would judge other arguments than the tool gets. It cannot for a copy."""
+    if not callable(rule := tool.needs_approval):
+        return rule
+
+    async def needs_approval(context: Any, arguments: dict[str, Any], call_id: str) -> Any:
+        return validation_changes(tool, arguments) or await awaited(rule(context, arguments, call_id))
+
+    return needs_approval
 
 
 class _Call:
@@ -48,6 +70,8 @@ class _Call:
     Its outcome has the `output` as JSON, and can have the `object`, the `metadata` of the result, the `usage` of an
     agent that is the tool, and the state of that agent if it has `paused` for an approval. If readers get the output at
     once, it is the step's value, and the record has the rest. Otherwise the value has the whole outcome.
+
+    The rest can also have the `customData` of an MCP server, and `skipsSchema` if a tool with an output schema failed.
     """
 
     def __init__(self, invocation: Invocation, tool: FunctionTool, context: ToolContext[Any], arguments: str) -> None:
@@ -77,6 +101,7 @@ class _Call:
             if isinstance(failure, StepInterrupted):
                 text = TIMED_OUT if failure.code else INTERRUPTED
             value = text if display else {"output": text}
+            skip_output_schema(context)
         if not display:
             outcome = value
         elif isinstance(value, dict) and HELD in value:
@@ -86,6 +111,8 @@ class _Call:
         else:
             outcome = {**self._record, "output": value}
             display.has_result(self._id)
+        if outcome.get("skipsSchema") or outcome["output"] in (INTERRUPTED, TIMED_OUT):
+            skip_output_schema(context)
         return self._outputs[0] if self._outputs else await self._recalled(outcome)
 
     def _timeout(self) -> float | None:
@@ -112,6 +139,11 @@ class _Call:
 
         stored = storable(tool, output)
         rest: Json = {"usage": usage} if usage else {}
+        if output_schema_of(tool) and (attempt.result_metadata or {}).get("failed"):
+            rest["skipsSchema"] = True
+            skip_output_schema(context)
+        if data := custom_data(context):
+            rest["customData"] = data
         if repr(stored) != repr(output):
             rest |= encoded(output)
         if not isinstance(stored, str):
@@ -152,6 +184,7 @@ class _Call:
         """Does what the call has done to the SDK's state on another host, and returns its output."""
         context = self._context
         _with_added(context.usage, outcome.get(_INNER_USAGE) or outcome.get("usage", []))
+        set_custom_data(context, outcome.get("customData"))
         if context.tool_call:
             tool_state.drop_agent_tool_run_result(context.tool_call, scope_id=self._scope)
             if "paused" in outcome:
@@ -159,7 +192,8 @@ class _Call:
                 tool_state.record_agent_tool_run_result(context.tool_call, paused, scope_id=self._scope)
         # The code around the agent reads the object. The model must get the same as before, even if it has an address.
         output = decoded(outcome, outcome["output"])
-        return output if for_the_model(output) == for_the_model(outcome["output"]) else outcome["output"]
+        is_same = for_the_model(storable(self._tool, output)) == for_the_model(outcome["output"])
+        return output if is_same else outcome["output"]
 
 
 def _with_added(usage: Usage, requests: list[Json]) -> Usage:
@@ -170,6 +204,7 @@ def _with_added(usage: Usage, requests: list[Json]) -> Usage:
 
 def _marking_failures(tool: FunctionTool, attempt: Attempt) -> FunctionTool:
     """Returns a copy of a tool for one attempt. The SDK turns an exception or a timeout into a usual result."""
+    failure_function = sdk_tools.resolve_function_tool_failure_error_function(tool)
 
     def marking(describe: ToolErrorFunction) -> ToolErrorFunction:
         def mark(context: Any, error: Exception) -> Any:
@@ -183,8 +218,15 @@ def _marking_failures(tool: FunctionTool, attempt: Attempt) -> FunctionTool:
             tool_name=tool.name, timeout_seconds=tool.timeout_seconds or 0
         )
 
+    def describe_failure(context: Any, error: Exception) -> Any:
+        if isinstance(error, StepInterrupted) and failure_function is default_tool_error_function:
+            return str(error)  # the default text can hide that a second call would repeat an effect
+        # The SDK applies `tool_error_formatter` only to a tool without a function of its own, so not to the copy.
+        describe = sdk_tools.maybe_invoke_function_tool_failure_error_function
+        return describe(function_tool=tool, context=context, error=error)
+
     copied = copy.copy(tool)
     copied.timeout_error_function = marking(tool.timeout_error_function or describe_timeout)
-    if describe_failure := sdk_tools.resolve_function_tool_failure_error_function(tool):
+    if failure_function:
         sdk_tools.set_function_tool_failure_error_function(copied, marking(describe_failure))
     return copied
