@@ -38,8 +38,9 @@ async def asks_first(run: runlog.Run) -> None:
     await ledger.reach("after")
 
 
-@pytest.mark.short
-@pytest.mark.parametrize(("point", "result"), [("pay", INTERRUPTED), ("model 2", "paid")])
+@pytest.mark.parametrize(
+    ("point", "result"), [pytest.param("pay", INTERRUPTED, marks=pytest.mark.short), ("model 2", "paid")]
+)
 async def test_kills_before_and_after_an_approval(stage: Stage, point: str, result: str) -> None:
     await stage.kill_at(asks_first, run_id := await stage.ask("!pay"), "after")
     await stage.take(asks_first, run_id, "waiting")

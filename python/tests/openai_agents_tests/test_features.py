@@ -42,7 +42,7 @@ def check_results(world: World, turn: Turn, alone: World, expected: Turn) -> Non
 
 
 def marked(name: str) -> Any:
-    is_short = name in ("tools", "approvals", "approvals_of_inner_agents")
+    is_short = name in ("tools", "approvals")
     return pytest.param(name, marks=[NEWER] * FEATURES[name].is_newer + [pytest.mark.short] * is_short)
 
 
