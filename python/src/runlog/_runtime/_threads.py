@@ -114,7 +114,7 @@ def watch_threads() -> None:
             return submit(pool, fn, *arguments, **options)
         job = functools.partial(_with_origin, context, functools.partial(fn, *arguments, **options))
         if pool._thread_name_prefix != "asyncio" or hold.dropped.is_set():
-            return _counted(hold, _outside_runs().run(submit, pool, job))
+            return _counted(hold, outside_runs().run(submit, pool, job))
         if (attempt := context.get(current_attempt)) and attempt.returned:
             attempt = None
         own_pool = _pools.setdefault(attempt or hold, _Pool(pool._max_workers))
@@ -131,8 +131,8 @@ def _counted(hold: Hold, job: Future[T]) -> Future[T]:
     return job
 
 
-def _outside_runs() -> Context:
-    """Returns the caller's context without its run. A thread of a pool starts in it, because it also serves others."""
+def outside_runs() -> Context:
+    """Returns the caller's context without its run, for a thread or a connection that also serves others."""
     context = Context()
     for variable, value in copy_context().items():
         if not variable.name.startswith("runlog_"):
@@ -206,7 +206,7 @@ def _idle_thread() -> SimpleQueue[Callable[[], None]]:
     with contextlib.suppress(IndexError):
         return _idle.pop()
     work: SimpleQueue[Callable[[], None]] = SimpleQueue()
-    _outside_runs().run(threading.Thread(target=_serve, args=[work], name="runlog-step", daemon=True).start)
+    outside_runs().run(threading.Thread(target=_serve, args=[work], name="runlog-step", daemon=True).start)
     return work
 
 

@@ -47,7 +47,7 @@ def transport_for(
     Outside runs, that step is None, and the requests pass through.
 
     `transport` sends the requests. Give it your settings for TLS and connections, not the client. The default
-    follows `HTTPS_PROXY`.
+    follows `HTTPS_PROXY`. Take your own from the same package as the client, httpx or httpx2.
 
     A step has five attempts, unless `retry` says otherwise. It follows `Retry-After`. Its `when` gets a ModelError,
     or a TimeoutError after `timeout`, which limits each attempt. After the last one, the SDK gets the provider's

@@ -1,12 +1,15 @@
 """The clients that send a transport's requests. Unlike the client around the transport, they follow `HTTPS_PROXY`."""
 
+import asyncio
 import os
 import threading
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from http.cookiejar import CookieJar, DefaultCookiePolicy
-from typing import Any
+from typing import Any, TypeVar
 
-from .._runtime._threads import running_loop
+from .._runtime._threads import outside_runs, running_loop
+
+T = TypeVar("T")
 
 _LIMITS = {"max_connections": 1000, "max_keepalive_connections": 100}  # as in the SDKs
 
@@ -36,6 +39,14 @@ class Clients:
             client.closing = _close_with_loop(client)
             await anext(client.closing)
         return client
+
+    async def use(self, send: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
+        """Calls a function outside the run. In Python 3.15, a connection keeps the context that has opened it.
+
+        The program's own transport stays in the run, because it can need its step.
+        """
+        work = send(*arguments)
+        return await (outside_runs().run(asyncio.create_task, work) if self._transport is None else work)
 
     def take(self, kind: str) -> list[Any]:
         """Returns the clients that the caller can close, and forgets them."""

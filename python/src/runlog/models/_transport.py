@@ -85,7 +85,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return reception.stored()
 
         try:
-            work = answer(run, asked, self._settings, lambda exchange: in_loop(caller, send(exchange)))
+            work = answer(run, asked, self._settings, lambda one: in_loop(caller, self._clients.use(send, one)))
             return _response(request, await run._on_host(work))
         except (StepFailed, RunlogError) as error:
             return error_response(request, error)
