@@ -7,7 +7,7 @@ import uuid
 from collections.abc import Callable, Sequence
 from typing import Any
 
-import anthropic
+import anthropic.resources.beta
 import httpx
 import httpx2
 import openai
@@ -20,8 +20,9 @@ KEY = "sk-test-0123456789/abcdef"
 FORMATS = ("openai", "responses", "anthropic", "gemini")
 REFUSALS = (openai.APIStatusError, anthropic.APIStatusError, genai.errors.APIError)
 QUICK: runlog.Retry = {"attempts": 3, "delay": 0.001}
+CLAUDE_HAS_THREADS = hasattr(anthropic.resources.beta.Messages, "thread")
 
-_OPENAI_HTTP = httpx2 if issubclass(openai.DefaultHttpxClient, httpx2.Client) else httpx
+openai_httpx = httpx2 if issubclass(openai.DefaultHttpxClient, httpx2.Client) else httpx
 _NO_TRUST = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # loading certificates takes longer than a test
 _control = httpx.Client(verify=_NO_TRUST)
 
@@ -47,11 +48,11 @@ class Model:
 
     @property
     def openai(self) -> openai.AsyncOpenAI:
-        return openai.AsyncOpenAI(base_url=self.url, api_key=KEY, http_client=self.http(_OPENAI_HTTP.AsyncClient))
+        return openai.AsyncOpenAI(base_url=self.url, api_key=KEY, http_client=self.http(openai_httpx.AsyncClient))
 
     @property
     def blocking_openai(self) -> "openai.OpenAI":
-        return openai.OpenAI(base_url=self.url, api_key=KEY, http_client=self.http(_OPENAI_HTTP.Client))
+        return openai.OpenAI(base_url=self.url, api_key=KEY, http_client=self.http(openai_httpx.Client))
 
     @property
     def anthropic(self) -> anthropic.AsyncAnthropic:
@@ -111,6 +112,7 @@ class Model:
 
     async def _claude(self, history: dict[str, Any], tools: Sequence[Any], stream: bool, system: str) -> str:
         request = {"model": "m", "max_tokens": 100, "system": system, "stream": stream, **history}
+        request |= {"thread": False} if CLAUDE_HAS_THREADS else {}  # the mock and most tests read whole prompts
         runner = self.anthropic.beta.messages.tool_runner(tools=[*map(anthropic.beta_async_tool, tools)], **request)
         return (await runner.until_done()).content[-1].text
 

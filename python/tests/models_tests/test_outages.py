@@ -52,7 +52,9 @@ async def test_each_host_gets_the_error_of_the_sdk(
     assert await stage.contents("assistant") == []
     if "status" in fault:
         alone = providers.model(faults=[fault | {"headers": {"x-should-retry": "false"}}], durable=False)
-        assert result == (await stage.turn(catching(alone.agent(format)))).result
+        name, text = (await stage.turn(catching(alone.agent(format)))).result
+        scripts = [one.url.rpartition("/")[2] for one in (alone, model)]  # the errors of Anthropic have the path
+        assert result == [name, text.replace(*scripts)]
     else:
         assert "RemoteProtocolError" in result[1]
 

@@ -6,9 +6,8 @@ from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-import httpx
 import pytest
-from libraries import Providers, call
+from libraries import Providers, call, openai_httpx
 from workers import Workers
 
 import runlog
@@ -59,7 +58,7 @@ async def test_a_job_stays_in_its_run(
         request = {"model": "m", "messages": [{"role": "user", "content": prompt}]}
         blocking = functools.partial(model.blocking_openai.chat.completions.create, **request)
         own = providers.behind(lambda _: transport, model.url)
-        transport = bind_to_run(DurableTransport(httpx.AsyncHTTPTransport(verify=False)))
+        transport = bind_to_run(DurableTransport(openai_httpx.AsyncHTTPTransport(verify=False)))
         await {
             "coroutine": lambda: workers.in_task(bind_to_run(functools.partial(model.say, prompt))),
             "lambda": lambda: workers.in_task(bind_to_run(lambda: model.say(prompt))),

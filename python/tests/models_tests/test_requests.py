@@ -13,7 +13,7 @@ import httpx
 import httpx2
 import openai
 import pytest
-from libraries import FORMATS, Providers
+from libraries import FORMATS, Providers, openai_httpx
 
 import runlog
 from runlog.models import DurableTransport, durable_tool
@@ -416,10 +416,10 @@ async def test_a_cancel_ends_a_thread_and_its_request(stage: Stage, providers: P
         finally:
             is_closed.set()
 
-    class Stream(httpx.SyncByteStream):
+    class Stream(openai_httpx.SyncByteStream):
         __iter__, close = staticmethod(endless), staticmethod(is_closed.set)
 
-    provider = httpx.MockTransport(lambda _: httpx.Response(200, stream=Stream()))
+    provider = openai_httpx.MockTransport(lambda _: openai_httpx.Response(200, stream=Stream()))
     client = providers.behind(lambda _: DurableTransport(provider)).blocking_openai
 
     def ask() -> None:

@@ -8,10 +8,10 @@ from typing import Any
 import anthropic
 import pytest
 from google import genai
-from libraries import FORMATS, KEY, Providers, call
+from libraries import CLAUDE_HAS_THREADS, FORMATS, KEY, Providers, call
 
 import runlog
-from runlog.models import DurableTransport, durable_tool, history_for, tool_key
+from runlog.models import DurableTransport, bind_to_run, durable_tool, history_for, tool_key
 from runlog.testing import Effect, crash_test
 from stage import Stage, question, until
 
@@ -201,3 +201,23 @@ async def test_thinking_is_left_out_after_a_result_that_the_sdk_has_reworded(
     await stage.turn(model.agent("anthropic", fail))
     history = (await stage.turn(lambda run: history_for(run, "anthropic"))).result
     assert history["messages"][3]["content"] == [{"type": "text", "text": "Sorry"}]
+
+
+@pytest.mark.skipif(not CLAUDE_HAS_THREADS, reason="this client sends whole prompts")
+@pytest.mark.parametrize("stream", [True, False])
+async def test_a_conversation_that_anthropic_keeps(stage: Stage, providers: Providers, stream: bool) -> None:
+    model = providers.model(PAYING[0], PAYING[1] | {"reasoning": "Both are paid."})
+
+    async def agent(run: runlog.Run) -> str:
+        request = {"model": "m", "max_tokens": 9, "stream": stream, **await history_for(run, "anthropic", model="m")}
+        tools = [anthropic.beta_async_tool(bind_to_run(charge, run))]
+        runner = model.of(run).anthropic.beta.messages.tool_runner(tools=tools, **request)
+        return (await runner.until_done()).content[-1].text
+
+    assert (await stage.twice(agent)).result == "Done: paid 30, paid 12"
+    await stage.turn(agent, "Again")
+    bodies = [request["body"] for request in model.requests()]
+    assert [body["thread"].get("previous_message_id") for body in bodies] == [None, "msg_1", None, "msg_3"]
+    # The transport has not seen the whole prompt of the second reply, so it cannot check its thinking.
+    blocks = [[block["type"] for block in message["content"]] for message in bodies[2]["messages"][1:4]]
+    assert blocks == [["text", "tool_use", "tool_use"], ["tool_result", "tool_result"], ["text"]]

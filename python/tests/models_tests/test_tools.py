@@ -8,9 +8,8 @@ from datetime import date
 from types import SimpleNamespace
 from typing import Any
 
-import httpx
 import pytest
-from libraries import Providers, call
+from libraries import Providers, call, openai_httpx
 
 import ledger
 import runlog
@@ -122,17 +121,17 @@ async def test_threads_do_not_guess_among_calls(stage: Stage, providers: Provide
 
 
 async def test_a_provider_may_use_an_id_again(stage: Stage, providers: Providers) -> None:
-    def provider(request: httpx.Request) -> httpx.Response:
+    def provider(request: openai_httpx.Request) -> openai_httpx.Response:
         results = sum(one["role"] == "tool" for one in json.loads(request.content)["messages"])
         functions = [{"name": "double", "arguments": f'{{"n":{results + at}}}'} for at in range(2 * (results < 4))]
         message = {"role": "assistant", "tool_calls": [{"id": "0", "function": one} for one in functions]}
-        return httpx.Response(200, json={"choices": [{"message": message}]})
+        return openai_httpx.Response(200, json={"choices": [{"message": message}]})
 
     @durable_tool
     async def double(n: int) -> str:
         return str(2 * n)
 
-    model = providers.behind(lambda _: DurableTransport(httpx.MockTransport(provider)))
+    model = providers.behind(lambda _: DurableTransport(openai_httpx.MockTransport(provider)))
     await stage.twice(model.agent("openai", double, stream=False))
     assert await results_by_arguments(stage) == {f'{{"n":{n}}}': str(2 * n) for n in range(4)}
 
@@ -178,9 +177,11 @@ async def test_a_tool_does_not_guess_among_answers(
 
 
 async def test_parallel_answers_may_have_one_id(stage: Stage, providers: Providers) -> None:
-    def provider(request: httpx.Request) -> httpx.Response:
+    def provider(request: openai_httpx.Request) -> openai_httpx.Response:
         function = {"name": "double", "arguments": json.loads(request.content)["messages"][-1]["content"]}
-        return httpx.Response(200, json={"choices": [{"message": {"tool_calls": [{"id": "0", "function": function}]}}]})
+        return openai_httpx.Response(
+            200, json={"choices": [{"message": {"tool_calls": [{"id": "0", "function": function}]}}]}
+        )
 
     @durable_tool
     async def double(n: int, tool_call_id: str) -> str:
@@ -191,7 +192,7 @@ async def test_parallel_answers_may_have_one_id(stage: Stage, providers: Provide
             await model.say(arguments)
         return [await double(2, "0"), await double(1, "0")]
 
-    model = providers.behind(lambda _: DurableTransport(httpx.MockTransport(provider)))
+    model = providers.behind(lambda _: DurableTransport(openai_httpx.MockTransport(provider)))
     await stage.twice(agent)
     assert await results_by_arguments(stage) == {'{"n":1}': "2", '{"n":2}': "4"}
 
