@@ -12,19 +12,20 @@ class StreamEndedEarly(ConnectionError):
     """A stream has ended without an error, but before its answer was complete."""
 
 
-def is_break(error: BaseException, *, has_begun: bool = True) -> bool:
-    """Reports whether a stream has failed after the provider had accepted its request.
+def is_break(error: BaseException, *, has_begun: bool) -> bool:
+    """Reports whether a stream may have failed after the provider had accepted its request.
 
     The same request without a stream can then succeed, or it fails as it does without runlog.
 
-    `has_begun` says whether the stream has delivered anything. The clients of OpenAI and Anthropic raise the same
-    APIConnectionError for a broken stream and for a request that got no response, which they have already retried.
+    The clients of OpenAI and Anthropic raise the same errors for a stream and for a request without a response, which
+    they have already retried. A reset always counts, because a model can think for long before its first event. A
+    timeout counts only if the stream `has_begun`, because the caller would wait twice for a provider that is down.
     """
     causes = _with_causes(error)
     names = {kind.__name__ for one in causes for kind in type(one).__mro__}
     if names & _BEFORE_A_REQUEST:
         return False
-    if "APIConnectionError" in names:
+    if "APITimeoutError" in names:
         return has_begun
     return bool(names & (_OF_CONNECTIONS | _OF_LANGCHAIN_STREAMS)) or any(map(_is_inside_stream, causes))
 

@@ -63,9 +63,14 @@ class Provider:
             return httpx.Response(200, json={"choices": [{"index": 0, "message": message, "finish_reason": "stop"}]})
         fault = self._faults.pop(0) if self._faults else None
         first, last = ({"choices": [{"index": 0, **one}]} for one in ({"delta": message}, _STOP))
-        chunks = {None: [first, last], "is empty": [], "fails": [first, {"error": {"message": "overloaded"}}]}
+        chunks = {
+            None: [first, last],
+            "is empty": [],
+            "breaks at once": [],
+            "fails": [first, {"error": {"message": "overloaded"}}],
+        }
         text = "".join(f"data: {json.dumps(chunk)}\n\n" for chunk in chunks.get(fault, [first]))
-        return httpx.Response(200, stream=Body(text, fault == "breaks"))
+        return httpx.Response(200, stream=Body(text, fault in ("breaks", "breaks at once")))
 
 
 _STOP = {"delta": {}, "finish_reason": "stop"}
@@ -91,7 +96,8 @@ def blocking(model: ChatOpenAI) -> Any:
 
 
 @pytest.mark.parametrize("build", [create_agent, lambda model: blocking(model).compile()], ids=["async", "blocking"])
-@pytest.mark.parametrize("fault", ["ends", "breaks", "fails", "is empty"])
+@pytest.mark.parametrize("fault", ["ends", "breaks", "breaks at once", "fails", "is empty"])
+@pytest.mark.short
 async def test_a_broken_stream_is_withdrawn_and_asked_again(stage: Stage, fault: str, build: Any) -> None:
     outcome = await stage.turn(runs(build(Provider(fault).model())))
     assert [outcome.result["messages"][-1].text] == await stage.contents("assistant") == ["Answer 2"]

@@ -61,7 +61,7 @@ async def provider(fault: str) -> AsyncIterator[str]:
         head = (await reader.readuntil(b"\r\n\r\n")).decode()
         await reader.readexactly(int(re.findall(r"content-length: (\d+)", head.lower())[0]))
         writer.write(response_with(fault, *next(EVENTS[api] for api in EVENTS if api in head.split()[1])))
-        if fault == "stall":
+        if fault in ("stall", "no response"):
             await ended.wait()
         writer.close()
 
@@ -118,7 +118,7 @@ async def test_only_an_accepted_request_can_break(client: str) -> None:
 
 @pytest.mark.parametrize("client", WITH_RETRIES)
 async def test_a_request_without_a_response_is_left_to_the_client(client: str) -> None:
-    assert not await breaks(client, "no response")
+    assert not await breaks(client, "no response", timeout=0.05)
 
 
 @pytest.mark.parametrize("client", OF_LANGCHAIN)

@@ -28,9 +28,12 @@ class Streams(BaseCallbackHandler):
 
     def __init__(self, display: Display) -> None:
         self.display = display
+        self.begun: set[uuid.UUID] = set()
+        """The calls whose streams have delivered anything."""
         self._is_whole: dict[uuid.UUID, bool] = {}
 
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, run_id: uuid.UUID, **_: Any) -> None:
+        self.begun.add(run_id)
         if not isinstance(chunk, ChatGenerationChunk):
             return
         if _is_end(chunk):
@@ -41,10 +44,11 @@ class Streams(BaseCallbackHandler):
             raise StreamEndedEarly("the model's stream ended before its answer was complete")
 
     def on_llm_end(self, response: Any, *, run_id: uuid.UUID, **_: Any) -> None:
+        self.begun.discard(run_id)
         self._is_whole.pop(run_id, None)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
-        self._is_whole.pop(run_id, None)
+        self.on_llm_end(None, run_id=run_id)
 
 
 def _is_end(chunk: ChatGenerationChunk) -> bool:
@@ -64,7 +68,9 @@ class _Repetition:
         manager = options.get("run_manager")
         streams = [one for one in getattr(manager, "handlers", ()) if isinstance(one, Streams)]
         is_empty = isinstance(error, ValueError) and str(error).startswith("No generations found in stream")
-        plain = without_stream(model, options, is_async=is_async) if streams and (is_break(error) or is_empty) else None
+        has_begun = any(options["run_manager"].run_id in one.begun for one in streams)
+        is_broken = is_empty or is_break(error, has_begun=has_begun)
+        plain = without_stream(model, options, is_async=is_async) if streams and is_broken else None
         if not plain:
             raise error
         self.options, self._display, self._id = plain, streams[-1].display, plain["run_manager"].run_id
