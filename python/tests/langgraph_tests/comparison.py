@@ -86,6 +86,8 @@ class Case:
     """Whether readers also get the texts of an agent named `Inner`, and the results of its `weather`."""
     passes_messages: bool = False
     """Whether the host gives `run.messages` to the graph."""
+    edit: dict[str, Any] | None = None
+    """What a reviewer makes of the only call. Readers get that, also if the graph keeps the call of the model."""
     raises: tuple[type[Exception], ...] = ()
     options: dict[str, Any] = field(default_factory=dict)
 
@@ -109,12 +111,14 @@ def essence(message: BaseMessage) -> list[Any]:
 
 def plain(value: Any) -> str:
     """Returns a text without the parts that differ in each run."""
-    return re.sub(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", "…", value if isinstance(value, str) else repr(value))
+    ids_and_times = r"(lc_)?[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{8,12}|session_\w{32}|\d{4}-\d\d-\d\dT[\d:.+]+"
+    return re.sub(ids_and_times, "…", value if isinstance(value, str) else repr(value))
 
 
-def visible(message: BaseMessage) -> list[Any]:
+def visible(message: BaseMessage, case: Case) -> list[Any]:
     """Returns what readers must get for a message. JSON has neither bytes nor NaN."""
     role, content, *calls = essence(message)
+    calls = [[case.edit["name"], case.edit["args"]]] if calls and case.edit else calls
     rest = json.dumps([message.text if role == "ai" else content, *calls], default=lambda _: "iVBORw==")
     return [{"human": "user", "ai": "assistant"}.get(role, role), *json.loads(rest, parse_constant=lambda _: None)]
 
@@ -171,7 +175,7 @@ async def alone(case: Case) -> Seen:
             )
             asked = state.get("__interrupt__", ())
             results.append(
-                repr([one.value for one in asked]) if asked else _result((await graph.aget_state(config)).values)
+                plain([one.value for one in asked]) if asked else _result((await graph.aget_state(config)).values)
             )
         except case.raises as error:
             results.append(type(error).__name__)
@@ -183,7 +187,7 @@ async def alone(case: Case) -> Seen:
             if one.type != "human" or one.id in questions
         }
     tokens = 100 * ledger.entries()[since:].count("answered")
-    return _seen(case, since, results, [*map(visible, shown.values())], tokens)
+    return _seen(case, since, results, [visible(one, case) for one in shown.values()], tokens)
 
 
 async def with_runlog(stage: Stage, case: Case, deaths: "Deaths | None" = None, *, moves: bool = False) -> Seen:
@@ -205,14 +209,14 @@ async def with_runlog(stage: Stage, case: Case, deaths: "Deaths | None" = None, 
         resume = [{"interruptId": one["id"], "status": "resolved", "payload": turn} for one in asked]
         outcome = await to_end(stage, agent, await stage.ask({"resume": resume} if resume else turn))
         if outcome.status == "waiting":
-            results.append(repr([json.loads(one["message"]) for one in await stage.interrupts()]))
+            results.append(plain([json.loads(one["message"]) for one in await stage.interrupts()]))
         elif outcome.error and not isinstance(outcome.error, case.raises):
             raise outcome.error
         else:
             results.append(type(outcome.error).__name__ if outcome.error else _result(outcome.result))
     shown = await transcript(stage)
     if outcome.status == "completed" and not moves:  # readers have the very answers that the graph has
-        assert [one for one in outcome.result["messages"] if one.type == "ai" and visible(one) not in shown] == []
+        assert [one for one in outcome.result["messages"] if one.type == "ai" and visible(one, case) not in shown] == []
     usage = stage.cluster.get("/v1/stats", threadId=stage.thread_id)["usage"]
     return _seen(case, since, results, shown, sum(one["inputTokens"] for one in usage))
 

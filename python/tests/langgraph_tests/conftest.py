@@ -1,8 +1,10 @@
 """The tests of graphs kill hosts, but no nodes. So one node is enough, and it needs less time."""
 
+import os
 from collections.abc import Iterator
 
 import pytest
+from channel_kinds import use_channel
 
 from cluster import Cluster
 
@@ -13,3 +15,9 @@ pytest.register_assert_rewrite("comparison")
 def cluster(binary: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with Cluster(binary, tmp_path_factory.mktemp("node"), size=1) as started:
         yield started
+
+
+@pytest.fixture(autouse=True)
+def _channel(monkeypatch: pytest.MonkeyPatch) -> None:
+    """RUNLOG_CHANNEL=delta or RUNLOG_CHANNEL=transcript runs all tests with that channel for messages."""
+    use_channel(os.environ.get("RUNLOG_CHANNEL", "plain"), monkeypatch)

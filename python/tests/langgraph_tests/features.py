@@ -19,6 +19,7 @@ from langgraph.errors import GraphRecursionError
 from langgraph.func import entrypoint, task
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.graph.message import REMOVE_ALL_MESSAGES, add_messages
+from langgraph.graph.ui import push_ui_message, ui_message_reducer
 from langgraph.prebuilt import ToolNode, tools_condition
 from langgraph.store.memory import InMemoryStore
 from langgraph.types import CachePolicy, Command, Overwrite, RetryPolicy, Send, interrupt
@@ -152,6 +153,21 @@ def runtime() -> Any:
     store = InMemoryStore()
     store.put(("words",), "hello", {"es": "Hola"})
     return agent(Script(rounds=[[("greet", {})]]), tools=[greet], store=store, state_schema=Named, context_schema=User)
+
+
+class WithCards(shipped.AgentState[Any]):
+    ui: Annotated[list[Any], ui_message_reducer]
+
+
+@feature(Row("`push_ui_message` in a tool"))
+def ui_message() -> Any:
+    @tool
+    async def show() -> str:
+        """Shows a card."""
+        push_ui_message("card", {"city": "Lima"})
+        return "shown"
+
+    return agent(Script(rounds=[[("show", {})]]), tools=[show], state_schema=WithCards)
 
 
 class Parts(MessagesState):
@@ -363,8 +379,9 @@ def review(is_inner: bool = False) -> Any:
 
 
 for name, decision in DECISIONS.items():
-    feature(REVIEW, "Hello", {"decisions": [decision]}, variants={name: ()})(review)
-feature(REVIEW, "Hello", {"decisions": [DECISIONS["edit"]]}, variants={"in a subgraph": (True,)})(review)
+    feature(REVIEW, "Hello", {"decisions": [decision]}, edit=decision.get("edited_action"), variants={name: ()})(review)
+EDIT = DECISIONS["edit"]
+feature(REVIEW, "Hello", {"decisions": [EDIT]}, edit=EDIT["edited_action"], variants={"in a subgraph": (True,)})(review)
 
 PII = Row("`PIIMiddleware`", note="the transcript is redacted, but [the events are not](#edited-and-removed-messages)")
 

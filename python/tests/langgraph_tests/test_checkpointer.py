@@ -21,8 +21,13 @@ def config(thread: str, namespace: str | None, id: str | None = None) -> Any:
     return {"configurable": {name: value for name, value in members.items() if value is not None}}
 
 
+def comparable(saved: Any) -> Any:
+    """LangGraph's versions order writes differently. Only the order of a task's writes to one channel counts."""
+    return saved and saved._replace(pending_writes=sorted(saved.pending_writes, key=lambda write: write[:2]))
+
+
 async def listed(saver: Any, wanted: Any, **query: Any) -> list[Any]:
-    return [one async for one in saver.alist(wanted, **query)]
+    return [comparable(one) async for one in saver.alist(wanted, **query)]
 
 
 async def change(chance: random.Random, savers: list[Any], version: int) -> None:
@@ -33,6 +38,7 @@ async def change(chance: random.Random, savers: list[Any], version: int) -> None
         method, arguments = "adelete_thread", [thread]
     elif parent and chance.random() < 0.5:
         channels = chance.choices(["a", "b", "__error__", "__interrupt__", "__resume__"], k=chance.randint(1, 3))
+        channels.sort(key=lambda channel: channel.startswith("__"))  # a gap in the indexes has no defined order
         writes = [(channel, chance.choice(VALUES)) for channel in channels]
         method, arguments = "aput_writes", [parent.config, writes, chance.choice(["task1", "task2"]), "path"]
     else:
@@ -53,7 +59,7 @@ async def compare(chance: random.Random, savers: list[Any]) -> None:
     thread, namespace = chance.choice(THREADS), chance.choice(NAMESPACES)
     ids = [one.checkpoint["id"] async for one in savers[0].alist(None)]
     id, before = chance.choice([None, None, "unknown", *ids[:3]]), chance.choice([None, chance.choice(ids or [None])])
-    expected, got = [await saver.aget_tuple(config(thread, namespace, id)) for saver in savers]
+    expected, got = [comparable(await saver.aget_tuple(config(thread, namespace, id))) for saver in savers]
     assert got == expected
     query = {
         "filter": chance.choice([None, {"source": "loop"}, {"source": "input", "step": 1}, {"user": "u"}]),

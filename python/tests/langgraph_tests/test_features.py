@@ -1,14 +1,15 @@
 """An agent behaves the same with and without runlog, also if its host is killed at each point."""
 
 from dataclasses import replace
-from typing import Annotated, Any, TypedDict
+from typing import Any
 
 import pytest
 from comparison import Case, Deaths, Script, compare, compare_move
-from features import CASES, chain, says
-from langchain_core.messages import AIMessage, RemoveMessage
-from langgraph import channels
-from langgraph.graph import START, MessagesState, StateGraph, message
+from features import CASES, DECISIONS, REFUND, agent, chain, says
+from graphs import runs
+from langchain.agents.middleware import HumanInTheLoopMiddleware
+from langgraph.graph import START, MessagesState, StateGraph
+from versions import since
 
 import feature_table
 import ledger
@@ -17,7 +18,10 @@ from runlog.langgraph import invoke
 from stage import Stage
 
 BREAKPOINTS = Row("`interrupt_before`, `interrupt_after`", False, "a new host would pass them. Call `interrupt()`")
-only_1_2 = pytest.mark.skipif(not hasattr(channels, "DeltaChannel"), reason="needs LangGraph 1.2")
+CHANNELS = Row("`DeltaChannel` and `TranscriptChannel`")  # in test_channels.py
+STRICT = Row(  # in test_strict_mode.py
+    "`LANGGRAPH_STRICT_MSGPACK`", note="a stored result of a tool can only have the classes that a checkpoint can have"
+)
 
 
 @pytest.mark.parametrize("name", CASES)
@@ -35,9 +39,31 @@ async def test_a_move_to_runlog_after_the_first_turn(stage: Stage, name: str) ->
     await compare_move(stage, case if len(case.turns) > 1 else replace(case, turns=[*case.turns, "Again"]))
 
 
+@pytest.mark.short
 async def test_a_move_whose_hosts_die(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     case = Case(chain(says("Done"), says("More")).compile, ["One", "Two"])
     await compare_move(stage, case, Deaths(monkeypatch))
+
+
+@since("langchain", "1.7")
+@pytest.mark.parametrize("name", ["approve", "reject", "edit"])
+async def test_a_review_for_each_call(stage: Stage, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    review, decision = HumanInTheLoopMiddleware({"refund": True}, interrupt_mode="per_call"), DECISIONS[name]
+    case = Case(
+        lambda: agent(Script(rounds=[[REFUND]]), review), ["Hello", decision], edit=decision.get("edited_action")
+    )
+    await compare(stage, case, monkeypatch)
+
+
+@since("langchain", "1.7")
+@pytest.mark.parametrize("resume", [{"status": "cancelled"}, {"status": "resolved", "payload": {"approved": False}}])
+async def test_a_review_for_each_call_takes_a_denial(stage: Stage, resume: dict[str, Any]) -> None:
+    graph = agent(Script(rounds=[[REFUND]]), HumanInTheLoopMiddleware({"refund": True}, interrupt_mode="per_call"))
+    await stage.turn(runs(graph), status="waiting")
+    [asked] = await stage.interrupts()
+    await stage.turn(runs(graph), {"resume": [{"interruptId": asked["id"], **resume}]})
+    assert [result.startswith("User rejected") for result in await stage.contents("tool")] == [True]
+    assert ledger.entries("tool") == []
 
 
 @pytest.mark.parametrize("option", ["interrupt_before", "interrupt_after"])
@@ -48,26 +74,12 @@ async def test_breakpoints_are_refused(stage: Stage, option: str) -> None:
 
 
 def test_the_table_in_the_documentation() -> None:
-    feature_table.check("docs/howto/langgraph.md", "langgraph", [*(row for row, _ in CASES.values()), BREAKPOINTS])
+    feature_table.check(
+        "docs/howto/langgraph.md", "langgraph", [*(row for row, _ in CASES.values()), CHANNELS, STRICT, BREAKPOINTS]
+    )
 
 
-@only_1_2
-async def test_delta_channel(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    class State(TypedDict):
-        messages: Annotated[list[Any], channels.DeltaChannel(message._messages_delta_reducer, snapshot_frequency=3)]
-
-    async def answer(state: State) -> dict[str, Any]:
-        return {"messages": [*state["messages"], await Script().ainvoke(state["messages"]), AIMessage("A secret")]}
-
-    async def check(state: State) -> dict[str, Any]:
-        return {"messages": [RemoveMessage(state["messages"][-1].id)]}
-
-    case = Case(lambda: chain(answer, check, state=State).compile(), ["One", "Two", "Three"], keeps_removed=False)
-    await compare_move(stage, case)
-    await compare(stage, case, monkeypatch)
-
-
-@only_1_2
+@since("langgraph", "1.2")
 async def test_error_handler(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     async def fails(state: MessagesState) -> None:
         await Script(fails=lambda: True).ainvoke(state["messages"])

@@ -85,6 +85,7 @@ async def test_the_example(stage: Stage, installed: dict[str, Path], source: str
         await stage.log.cancel(second)
 
 
+@pytest.mark.short
 async def test_the_program_of_the_readme(stage: Stage, installed: dict[str, Path], tmp_path: Path) -> None:
     program = tmp_path / "program.py"
     program.write_text(re.findall(r"```python\n(.*?)```", (REPOSITORY / "python/README.md").read_text(), re.DOTALL)[0])

@@ -3,15 +3,13 @@
 import asyncio
 import random
 import uuid
-from collections.abc import AsyncIterator
 from typing import Any
 
 import features
 import pytest
 from comparison import Script, plain
 from features import LIMA, chain, loop, says
-from langchain_core.messages import RemoveMessage
-from langgraph.checkpoint.base import BaseCheckpointSaver
+from langchain_core.messages import AIMessage, HumanMessage, RemoveMessage
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import MessagesState
 from langgraph.types import Command, interrupt
@@ -24,30 +22,13 @@ from stage import Stage, question, until
 CONTINUED = ["Old", "Done …", "New", "Done …"]
 
 
-class BlockingSaver(InMemorySaver):
-    aget_tuple, alist = BaseCheckpointSaver.aget_tuple, BaseCheckpointSaver.alist
-
-
-@pytest.fixture(params=["memory", "blocking memory", "SQLite", "blocking SQLite"])
-async def saver(request: pytest.FixtureRequest) -> AsyncIterator[Any]:
-    if request.param == "SQLite":
-        module = pytest.importorskip("langgraph.checkpoint.sqlite.aio")
-        async with module.AsyncSqliteSaver.from_conn_string(":memory:") as opened:
-            yield opened
-    elif request.param == "blocking SQLite":
-        with pytest.importorskip("langgraph.checkpoint.sqlite").SqliteSaver.from_conn_string(":memory:") as opened:
-            yield opened
-    else:
-        yield InMemorySaver() if request.param == "memory" else BlockingSaver()
-
-
 def config_of(thread_id: object) -> Any:
     return {"configurable": {"thread_id": thread_id}}
 
 
 async def with_old_chat(thread_id: object, graph: Any = None, text: str = "Old") -> Any:
     graph = (graph or chain(says("Done")).compile()).copy({"checkpointer": InMemorySaver()})
-    await graph.ainvoke({"messages": [text]}, config_of(thread_id))
+    await graph.ainvoke({"messages": [HumanMessage(text)]}, config_of(thread_id))
     return graph
 
 
@@ -63,17 +44,6 @@ def moves(graph: Any, config: Any = None) -> Any:
 
 def texts(outcome: runlog.Outcome) -> list[str]:
     return [plain(message.text) for message in outcome.result["messages"]]
-
-
-async def test_each_kind_of_checkpointer_is_only_read(stage: Stage, saver: Any) -> None:
-    expert = chain(lambda state: {"messages": [("ai", f"{len(state['messages'])} known")]}).compile(checkpointer=True)
-    graph = chain(lambda _: {"messages": expert.invoke({"messages": ["Help"]})["messages"][-1:]}).compile(saver)
-    await asyncio.to_thread(graph.invoke, {"messages": ["Old"]}, config_of(stage.thread_id))
-    before = await asyncio.to_thread(lambda: [*saver.list(None)])
-    await stage.turn(moves(graph), "New")
-    assert texts(await stage.turn(moves(graph), "More")) == ["Old", "1 known", "New", "3 known", "More", "5 known"]
-    assert await stage.contents() == ["New", "3 known", "More", "5 known"]
-    assert await asyncio.to_thread(lambda: [*saver.list(None)]) == before
 
 
 async def test_a_subgraph_that_the_graph_does_not_list_keeps_its_memory(stage: Stage) -> None:
@@ -172,7 +142,7 @@ async def test_messages_that_the_app_imports_too_count_once(stage: Stage, id_pre
 @pytest.mark.parametrize("is_answered_later", [False, True])
 async def test_an_imported_message_without_an_answer_counts_once(stage: Stage, is_answered_later: bool) -> None:
     graph, config = await with_old_chat(stage.thread_id), config_of(stage.thread_id)
-    await graph.ainvoke({"messages": ["Open"]}, config, interrupt_before=["n0"])
+    await graph.ainvoke({"messages": [HumanMessage("Open")]}, config, interrupt_before=["n0"])
     rows = await rows_of(graph, stage.thread_id)
     if is_answered_later:
         await graph.ainvoke(None, config)
@@ -182,7 +152,7 @@ async def test_an_imported_message_without_an_answer_counts_once(stage: Stage, i
 
 async def test_a_repeated_text_is_no_edit(stage: Stage) -> None:
     graph = await with_old_chat(stage.thread_id, text="Yes")
-    await graph.ainvoke({"messages": ["Old"]}, config_of(stage.thread_id))
+    await graph.ainvoke({"messages": [HumanMessage("Old")]}, config_of(stage.thread_id))
     outcome = await stage.turn(moves(graph), {"messages": question("Yes")["messages"] + question("New")["messages"]})
     assert [text for text in texts(outcome) if text != "Done …"] == ["Yes", "Old", "Yes", "New"]
 
@@ -193,11 +163,11 @@ async def with_three_turns(thread_id: str, saver: Any) -> Any:
 
     def recall(state: MessagesState) -> Any:
         known = memory.invoke({"messages": [state["messages"][-1].text]})["messages"]
-        return {"messages": [("ai", "+".join(one.text for one in known))]}
+        return {"messages": [AIMessage("+".join(one.text for one in known))]}
 
     graph = chain(recall).compile(saver)
     for text in ("Yes", "Card", "Yes"):
-        await asyncio.to_thread(graph.invoke, {"messages": [text]}, config_of(thread_id))
+        await asyncio.to_thread(graph.invoke, {"messages": [HumanMessage(text)]}, config_of(thread_id))
     return graph
 
 

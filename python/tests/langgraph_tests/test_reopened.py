@@ -6,6 +6,7 @@ from typing import Any
 
 import payments
 import pytest
+from comparison import Case, compare
 from graphs import chat, runs, sequence
 from langchain_core.tools import tool
 from langgraph.graph import MessagesState
@@ -262,6 +263,27 @@ async def test_a_repeated_answer_does_not_answer_the_next_question(user: Chat) -
     assert ledger.entries("second") == []
 
 
+@pytest.mark.parametrize("depth", [1, 2])
+async def test_a_new_host_does_not_use_an_answer_for_the_next_question(
+    stage: Stage, depth: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def node(_: MessagesState) -> Any:
+        return {"messages": [("ai", str([interrupt({"ask": number}) for number in range(3)]))]}
+
+    case = Case(lambda: sequence(node if depth == 1 else sequence(node)), ["Hello", 10, 20, 30])
+    await compare(stage, case, monkeypatch)
+
+
+@pytest.mark.short
+@both_branches
+async def test_an_edit_after_the_payment_does_not_pay_again(user: Chat) -> None:
+    await user.begin(runs(with_middleware(no_repeat=["pay"])))
+    await user.fail(user.answers(YES), "model 2")
+    await user.send(user.answers(EDIT))
+    await user.assert_told("paid 900")
+    assert ledger.entries("amount") == ["amount 900"]
+
+
 @pytest.mark.parametrize(("repeat", "first", "orders"), [(False, "no", 1), (False, "reject", 2), (True, "slow", 1)])
 async def test_only_a_refusal_lets_a_finished_tool_run_again(user: Chat, repeat: bool, first: str, orders: int) -> None:
     @tool
@@ -328,6 +350,7 @@ async def test_a_node_after_the_question_does_not_run_after_a_no(user: Chat) -> 
         ("in_the_tool", True, NO, YES, "pay", (2, 1)),
     ],
 )
+@pytest.mark.short
 async def test_the_host_of_the_later_run_is_killed(
     stage: Stage,
     monkeypatch: pytest.MonkeyPatch,

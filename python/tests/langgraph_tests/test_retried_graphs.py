@@ -6,6 +6,7 @@ from typing import Any
 
 import graphs
 import httpx
+import openai
 import payments
 import pytest
 from graphs import chat, runs, sequence, tool_node
@@ -46,11 +47,13 @@ async def test_a_model_is_overloaded_after_a_tool(stage: Stage) -> None:
     model = ChatOpenAI(model="m", api_key="none", base_url="http://127.0.0.1/v1", http_async_client=http, max_retries=2)
     agent = runs(create_agent(model, [graphs.book], middleware=[wrap_tool_call(durable_tools())]))
     trouble().touch()
-    first = (await stage.turn(agent, status="failed")).run_id
+    failed = await stage.turn(agent, status="failed")
+    first = failed.run_id
     tree = stage.cluster.get(f"/v1/runs/{first}/steps")
     assert [step["status"] for step in tree["steps"]] == ["finished", "finished", "failed"]
     assert tree["steps"][2]["usage"][0]["model"] == "m"
-    assert tree["failure"]["name"] == "RateLimitError"
+    assert tree["failure"]["name"] == type(failed.error).__name__
+    assert isinstance(failed.error, openai.RateLimitError)
     await stage.take(agent, second := await stage.log.retry(first), "failed")
     trouble().unlink()
     third = await stage.log.retry(second)

@@ -26,15 +26,6 @@ def are_equal(first: Any, second: Any) -> bool:
     return json.dumps(first, sort_keys=True) == json.dumps(second, sort_keys=True)
 
 
-def refusal_for(question: Any, answer: Any) -> Any:
-    """Returns what a question gets after a cancel or a refusal. HumanInTheLoopMiddleware reads only `decisions`."""
-    if not (isinstance(question, dict) and question.keys() >= {"action_requests", "review_configs"}):
-        return answer
-    if isinstance(answer, dict) and consent_in({"decisions": answer.get("decisions")}) is False:
-        return answer  # its rejections can have messages
-    return {"decisions": [{"type": "reject"} for _ in question["action_requests"]]}
-
-
 def consent_in(answer: Any) -> bool | None:
     """Returns whether an answer allows an action, or None if its form does not tell that."""
     if answer is None or isinstance(answer, bool):

@@ -98,7 +98,7 @@ class Display(BaseCallbackHandler):
         if namespace := node_namespace(details):
             self._nodes[run_id] = namespace
             state = inputs if isinstance(inputs, dict) else getattr(inputs, "__dict__", {})
-            with self._lock:  # a checkpoint lacks the messages of a DeltaChannel
+            with self._lock:
                 self._read[namespace.rpartition(":")[2]] = self._known.note(namespace.rpartition("|")[0], {**state})
             node, _, task_id = namespace.rpartition(":")
             if node.endswith(_MIDDLEWARE_NODES) and isinstance(messages := state.get("messages"), list):
@@ -167,17 +167,16 @@ class Display(BaseCallbackHandler):
         with self._lock:
             return self._output(namespace, self._known.unwritten(namespace, values), [])
 
-    def of_earlier_call(self, call_id: str) -> list[Correction]:
-        """Returns a correction if an earlier run has left other arguments for a call than the graph has now."""
+    def of_earlier_call(self, call_id: str, edit: Json | None) -> list[Correction]:
+        """Returns a correction if an earlier run has left other arguments for a call than its tool gets now."""
         with self._lock:
-            shown = self._known.newest_with_call(call_id)
+            correction = self._known.current_call(call_id, edit)
         calls = (call for one in reversed(self._execution.branch["messages"]) for call in one.get("toolCalls") or ())
         old = next((call["function"] for call in calls if is_call(call["id"], call_id)), None)
-        if not shown or not old:
+        if not correction or not old:
             return []
-        only_this = shown._replace(calls=tuple(call for call in shown.calls if call.id == call_id))
-        is_same = any((call.name, call.arguments) == (old["name"], old["arguments"]) for call in only_this.calls)
-        return [] if is_same else [Correction("", only_this, 0, only_this)]
+        [call] = correction.before.calls
+        return [] if (call.name, call.arguments) == (old["name"], old["arguments"]) else [correction]
 
     def result_events(self, message: ToolMessage, before: Sequence[Json] = ()) -> list[Json]:
         """Returns the event with a tool's result, unless the call has one. `before` are events of the same append."""

@@ -21,15 +21,28 @@ class EarlierCalls:
         """`begun` has the calls for which the graph has no result, by their ids."""
         self._saver, self._display, self._contexts, self._begun = saver, display, contexts, begun
         self._store, self._execution = saver.store, saver.store.execution
+        self._before_edits: dict[str | None, Any] = {}  # the content of results, by the ids of their messages
 
-    def outcome(self, graph_id: str, call: str, *, repeat: bool) -> Any:
+    def outcome(self, graph_id: str, call: str, *, repeat: bool, is_edited: bool) -> Any:
         """Returns the result of a call that was taken back and must not run again. Otherwise it returns None."""
         call_id = logged_id(graph_id)
         if not (effect := self._store.state.effects.get(call_id)):
             return None
         questions = self._store.state.tool_questions.get(call, ())
         may_run = BegunCall(**effect).may_run_again(call, questions, self._store.answers(), repeat=repeat)
-        return None if may_run and not self._execution.calls.get(call_id) else self._result(graph_id)
+        if may_run and not self._execution.calls.get(call_id):
+            return None
+        result = self._result(graph_id)
+        if is_edited:
+            self._before_edits |= {message.id: message.content for message in results_in(result)}
+        return result
+
+    def remove_edit_notices(self, outputs: Any) -> None:
+        """HumanInTheLoopMiddleware says before a result that the edited call has run. But the edit came too late."""
+        for message in results_in(outputs) if self._before_edits else ():
+            content = self._before_edits.pop(message.id, None)
+            if content is not None and message.content[len(message.content) - len(content) :] == content:
+                message.content = content
 
     def replace_refusals(self, outputs: Any) -> None:
         """A node that gets a "no" answers the call in place of the tool. But the tool has run before that."""

@@ -9,9 +9,7 @@ from typing import Any, Literal, cast
 from langchain_core.messages import BaseMessage, ToolMessage
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
-from langgraph.channels import BinaryOperatorAggregate, LastValue
 from langgraph.checkpoint.base import BaseCheckpointSaver
-from langgraph.graph.message import add_messages
 from langgraph.pregel import Pregel
 from langgraph.types import Command, Interrupt, StreamMode
 from pydantic import BaseModel
@@ -28,8 +26,9 @@ from .._run import Run
 from .._runtime._calling import uninterrupted
 from .._times import timeout_of
 from .._warnings import warn_once
-from ._answers import Answers, consent_in, refusal_for
+from ._answers import Answers, consent_in
 from ._asides import Asides, is_aside
+from ._channels import goes_by_ids, has_list
 from ._contexts import Contexts
 from ._display import Display
 from ._draining import Draining
@@ -37,9 +36,10 @@ from ._earlier_calls import EarlierCalls
 from ._input import from_conversation, is_answer, owed_results, unseen, without_known, writer_of
 from ._late import LateMessages
 from ._old_chat import OldChat, covered_by_copy
-from ._private import INTERRUPT, streaming_handler
+from ._private import INTERRUPT, allowed_classes, streaming_handler
 from ._rejected import Rejected
 from ._reopening import Reopening
+from ._reviews import refusal_for
 from ._saver import Saver
 from ._shown import progress_event, question_text, result_for_caller
 from ._store import Store
@@ -106,13 +106,13 @@ async def invoke(
     stores = flag_of(store_instructions, "store_instructions")
     streams_custom = flag_of(stream_custom, "stream_custom")
     old_chat = _old_chat_of(run, graph, config, from_checkpointer)
-    graphs = [graph, *(one for _, one in graph.get_subgraphs(recurse=True) if isinstance(one, Pregel))]
+    graphs = _with_subgraphs(graph)
     for one in graphs:
         _check(one)
         if timeout:
             check_durable(one)
-    if steer and not isinstance(graph.channels.get("messages"), BinaryOperatorAggregate | LastValue):
-        raise ValueError("steer needs a graph whose state has a list of `messages` that is not a DeltaChannel")
+    if steer and not has_list(graph.channels.get("messages")):
+        raise ValueError("steer needs a graph whose state has a list of `messages`")
     if _has_messages(input) and not allow_untrusted_instructions:
         input = {**input, "messages": without_untrusted(input["messages"])}  # the host can pass `run.messages` on
     name = run._execution.scopes.next_name("%invoke")
@@ -129,6 +129,10 @@ async def invoke(
         store.invoking = False
     run._execution.return_as(state, lambda: result_for_caller(state))
     return state
+
+
+def _with_subgraphs(graph: Graph) -> list[Graph]:
+    return [graph, *(one for _, one in graph.get_subgraphs(recurse=True) if isinstance(one, Pregel))]
 
 
 def _check(graph: Graph) -> None:
@@ -186,6 +190,8 @@ class _Invocation:
         self._display = Display(store.execution, self._asides, is_chat="messages" in graph.channels)
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         self._saver = Saver(store, self._display, serde)
+        if classes := {cls for one in _with_subgraphs(graph) for cls in allowed_classes(one)}:
+            self._saver.with_allowlist(classes)
         self._contexts = self._saver.contexts = Contexts(self._saver, name)
         self._draining = self._saver.draining = Draining(store.execution, self._contexts, self._saver.opened)
         self._limits = self._saver.limits = Limits(store, name)
@@ -274,8 +280,10 @@ class _Invocation:
     async def _unused_answers(self) -> Answers:
         answers: Answers = {}
         for id, answer in self._store.answers().items():
-            # The interrupts of a node have the same id. If the node has used this answer and has raised the next
-            # interrupt, but no person has seen that one, the answer must not count for it.
+            # If the node has used this answer and has raised the next interrupt, but no person has seen that one, the
+            # answer must not count for it. That interrupt has the same id, or LangGraph accepts the first id for it.
+            if id in self._store.state.passed:
+                continue
             asker = await find_run(
                 self._execution.nodes, self._store.state.asked_in[id], patience=self._execution.hold.patience
             )
@@ -310,11 +318,10 @@ class _Invocation:
                 lacking -= await covered_by_copy(self._saver) if newest else set()
             else:
                 owed = await self._shown(owed)
-            goes_by_ids = getattr(self._graph.channels.get("messages"), "operator", None) is add_messages
             if input is None:
                 untold = [one for one in conversation if one["id"] in lacking]
                 input, messages = {}, from_conversation(untold, conversation)
-            elif goes_by_ids:
+            elif goes_by_ids(self._graph.channels.get("messages")):
                 messages = without_known(input["messages"], conversation, old)
             else:
                 messages = input["messages"]
@@ -384,7 +391,8 @@ class _Invocation:
         """Runs the graph, and returns whether it has paused."""
         # A node that a drain holds back has not begun for the later handlers.
         handlers = [self._draining, self._display, calls, self._contexts, self._usage, self._limits]
-        config = merge_configs(self._config, {"callbacks": [*handlers, Streams(self._display), streaming_handler()]})
+        handlers += [self._saver.write_order, Streams(self._display), streaming_handler()]
+        config = merge_configs(self._config, {"callbacks": handlers})
         modes: list[StreamMode] = ["updates", "custom"] if self._streams_custom else ["updates"]
         parts = self._graph.astream(
             input,

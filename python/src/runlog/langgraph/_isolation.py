@@ -5,6 +5,7 @@ only if the whole node runs again. But finished calls do not run again, so a cal
 of another one. LangGraph has no documented way to change the numbering.
 """
 
+import copy
 import hashlib
 
 from langgraph.types import Interrupt
@@ -15,8 +16,13 @@ def interrupt_id(call: str) -> str:
     return hashlib.sha256(call.encode()).hexdigest()[:32]
 
 
-def own_interrupt(interrupt: Interrupt, namespace: str, call: str) -> Interrupt:
-    """Gives an interrupt the id of its call in place of that of its node. An interrupt of a subgraph keeps its id."""
-    if interrupt.id != Interrupt.from_ns(None, namespace).id:
+def own_interrupt(interrupt: Interrupt, namespace: str, number: int, call: str) -> Interrupt:
+    """Gives an interrupt the id of its call in place of that of its node. An interrupt of a subgraph keeps its id.
+
+    Since LangGraph 1.2.20, the id of a node's later interrupts also depends on their `number`.
+    """
+    if all(interrupt.id != Interrupt.from_ns(None, place).id for place in (namespace, f"{namespace}|{number}")):
         return interrupt
-    return Interrupt(interrupt.value, id=interrupt_id(call))
+    own = copy.copy(interrupt)
+    own.id = interrupt_id(call)
+    return own

@@ -11,8 +11,11 @@ from langchain_core.messages import BaseMessage, RemoveMessage, convert_to_messa
 from langgraph.graph.message import REMOVE_ALL_MESSAGES
 from langgraph.types import Overwrite
 
+from .._call_ids import logged_id
+from .._events import Json
 from ._corrections import Correction
-from ._shown import Shown, shown_of
+from ._reviews import EDITS
+from ._shown import Shown, shown_of, text_of
 
 Key = str | int
 """The id of a message, or the identity of a dictionary or tuple that has none."""
@@ -89,6 +92,9 @@ class Known:
                 elif old.shown != entry.shown:
                     changes.corrections.append(self._correction(key, message))
         self._entries |= updates
+        for call_id, edit in dict(writes).get(EDITS, {}).items():
+            if correction := self.current_call(logged_id(call_id), edit):
+                changes.corrections.append(correction)
         return changes
 
     def unwritten(self, namespace: str, values: dict[str, Any]) -> Changes:
@@ -111,10 +117,15 @@ class Known:
                 return self._correction(key, result)
         return None
 
-    def newest_with_call(self, call_id: str) -> Shown | None:
-        """Returns the last message that makes a call."""
-        found = (entry.shown for entry in reversed(self._entries.values()))
-        return next((shown for shown in found if any(call.id == call_id for call in shown.calls)), None)
+    def current_call(self, call_id: str, edit: Json | None) -> Correction | None:
+        """Returns the correction that shows the last call with an id as the graph has it, or with a reviewer's edit."""
+        for entry in reversed(self._entries.values()):
+            if call := next((call for call in entry.shown.calls if call.id == call_id), None):
+                if edit:
+                    call = call._replace(name=edit["name"], arguments=text_of(edit["args"] or {}))
+                only_this = entry.shown._replace(calls=(call,))
+                return Correction("", only_this, 0, only_this)
+        return None
 
     def _without_id(self, shown: Shown) -> Key | None:
         keys = (key for key, entry in self._entries.items() if isinstance(key, int) and entry.shown == shown)
@@ -176,7 +187,7 @@ def _channels(values: Iterable[tuple[str, Any]]) -> Iterator[tuple[str, Any]]:
 
 
 def _items(value: Any) -> list[Any]:
-    if isinstance(value, Overwrite) or getattr(value, "_fields", None) == ("value",):  # or a DeltaChannel's snapshot
+    if isinstance(value, Overwrite):
         value = value.value
     return value if isinstance(value, list) else [value]
 

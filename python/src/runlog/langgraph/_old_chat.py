@@ -1,29 +1,33 @@
 """Copies the state of a chat from the checkpointer that the app has used before runlog."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from pickle import UnpicklingError
-from typing import Any, TypeVar, cast
+from typing import Any, ParamSpec, TypeVar, cast
 
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
-from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, CheckpointMetadata, CheckpointTuple
+from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, CheckpointMetadata, CheckpointTuple, PendingWrite
+from langgraph.constants import START
 from langgraph.pregel import Pregel
 
 from .._cluster._history import has_deleted_runs, read_first_messages
 from .._errors import RunlogError
 from .._events import Json
+from ._channels import is_partial
 from ._format import Operation
 from ._old_turns import read_turns, said_in
 from ._overlap import overlap_of
-from ._private import ERROR, INTERRUPT, PREVIOUS, RESUME
+from ._private import ERROR, INTERRUPT, PREVIOUS, RESUME, is_transcript_pointer
 from ._saver import Saver
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 _FIRST_CHECKPOINTS = {"step": -1}  # each namespace has one
 _COVERED = "runlog_covered"  # in the metadata of the copy
+_DELTAS = "00000000-0000-0000-0000-000000000000"  # the id of a checkpoint before the copy
 _UNDECODABLE = (AttributeError, ImportError, TypeError, UnpicklingError, ValueError)  # an outage must fail the run
 
 
@@ -39,7 +43,7 @@ class OldChat:
         named = settings.get("thread_id")
         self._settings = settings | {"thread_id": thread_id if named is None else str(named)}
         subgraphs = graph.get_subgraphs(recurse=True)
-        self._declared = {"", *(name for name, one in subgraphs if getattr(one, "checkpointer", None) is True)}
+        self._declared = {name for name, one in subgraphs if getattr(one, "checkpointer", None) is True}
 
     async def copy_to(self, saver: Saver, conversation: list[Json]) -> None:
         """Gives a branch without a checkpoint the chat's state, unless that could bring deleted content back.
@@ -94,13 +98,12 @@ class OldChat:
 
     async def _messages(self, saved: CheckpointTuple) -> Any:
         values = saved.checkpoint["channel_values"]
-        if "messages" in saved.checkpoint["channel_versions"] and "messages" not in values:
-            values = await self._values("", saved)
+        if "messages" in saved.checkpoint["channel_versions"] and not isinstance(values.get("messages"), list):
+            values = await self._values(saved)
         return values.get("messages", values.get(PREVIOUS))
 
     async def _at(self, place: RunnableConfig) -> CheckpointTuple | None:
-        config: RunnableConfig = {"configurable": self._settings | place["configurable"]}
-        return await _read(self._checkpointer.aget_tuple, self._checkpointer.get_tuple, config)
+        return await _read(self._checkpointer.aget_tuple, self._checkpointer.get_tuple, self._config_of(place))
 
     async def _parent(self, saved: CheckpointTuple) -> CheckpointTuple | None:
         parent = await self._at(saved.parent_config) if saved.parent_config else None
@@ -129,25 +132,58 @@ class OldChat:
         return sorted(namespace for namespace in namespaces if namespace and ":" not in namespace)
 
     async def _operations(self, saver: Saver, namespace: str, saved: CheckpointTuple) -> list[Operation]:
-        place = [saver.store.execution.hold.thread_id, namespace, saved.checkpoint["id"]]
-        body = saver.dump([{**saved.checkpoint, **_numbered(saved.checkpoint), "channel_values": {}}, saved.metadata])
-        values = {channel: saver.dump(value) for channel, value in (await self._values(namespace, saved)).items()}
-        writes = [
-            ["writes", *place, task_id, [[index, channel, saver.dump(value)]]]
-            for index, (task_id, channel, value) in enumerate(saved.pending_writes or ())
-            if channel not in (ERROR, INTERRUPT, RESUME)
-        ]
-        return [["checkpoint", *place, None, body, values], *writes]
+        place, id = [saver.store.execution.hold.thread_id, namespace], saved.checkpoint["id"]
 
-    async def _values(self, namespace: str, saved: CheckpointTuple) -> dict[str, Any]:
-        """A checkpoint lacks the value of a DeltaChannel. The graph computes it from the earlier checkpoints."""
+        def copy(id: str, parent_id: str | None, values: Json, writes: Sequence[PendingWrite]) -> Iterator[Operation]:
+            body = [{**saved.checkpoint, **_numbered(saved.checkpoint), "id": id, "channel_values": {}}, saved.metadata]
+            dumped = {channel: saver.dump(value) for channel, value in values.items()}
+            yield ["checkpoint", *place, id, parent_id, saver.dump(body), dumped]
+            for index, (task_id, channel, value) in enumerate(writes):
+                if channel not in (ERROR, INTERRUPT, RESUME):
+                    yield ["writes", *place, id, task_id, [[index, channel, saver.dump(value)]]]
+
+        pending = saved.pending_writes or []
+        if not namespace:
+            return [*copy(id, None, await self._values(saved), pending)]
+        # The channels of a subgraph can be unknown until it runs. It then computes a DeltaChannel from this parent.
+        seeds, deltas = await self._deltas(saved)
+        parent = [*copy(_DELTAS, None, await self._with_transcripts(saved, seeds), deltas)] if seeds or deltas else []
+        values = await self._with_transcripts(saved, saved.checkpoint["channel_values"])
+        return [*parent, *copy(id, _DELTAS if parent else None, values, pending)]
+
+    async def _values(self, saved: CheckpointTuple) -> Json:
+        """Returns the whole values of a checkpoint of the outer graph. Its channels compute the missing ones."""
         values, written = saved.checkpoint["channel_values"], saved.checkpoint["channel_versions"]
-        if namespace not in self._declared:
-            return values
-        config: RunnableConfig = {"configurable": self._settings | saved.config["configurable"]}
-        state = (await _read(self._graph.aget_state, self._graph.get_state, config)).values
+        state = (await _read(self._graph.aget_state, self._graph.get_state, self._config_of(saved.config))).values
         computed = {name: value for name, value in state.items() if name in written} if isinstance(state, dict) else {}
-        return computed | values
+        partial = {name: one for name, one in computed.items() if is_partial(name, self._graph.channels[name])}
+        return await self._with_transcripts(saved, computed | values | partial)
+
+    async def _deltas(self, saved: CheckpointTuple) -> tuple[Json, list[PendingWrite]]:
+        """Returns the last stored values of the state's keys that a checkpoint lacks, and the writes since then."""
+        missing = saved.checkpoint["channel_versions"].keys() - saved.checkpoint["channel_values"].keys()
+        channels = sorted(name for name in missing if ":" not in name and name != START)
+        old = self._checkpointer
+        if not channels or not hasattr(old, "get_delta_channel_history"):  # it came with LangGraph 1.2
+            return {}, []
+        config = self._config_of(saved.config)
+        read = await _read(
+            old.aget_delta_channel_history, old.get_delta_channel_history, config=config, channels=channels
+        )
+        seeds = {channel: history["seed"] for channel, history in read.items() if "seed" in history}
+        return seeds, [write for history in read.values() for write in history["writes"]]
+
+    async def _with_transcripts(self, saved: CheckpointTuple, values: Json) -> Json:
+        """Returns values with the messages in place of each pointer to them."""
+        whole, old, config = {**values}, self._checkpointer, self._config_of(saved.config)
+        for channel, value in values.items():
+            if is_transcript_pointer(value):
+                transcript = await _read(old.aget_transcript, old.get_transcript, config=config, ref=value)
+                whole[channel] = [entry.value for entry in transcript.entries]
+        return whole
+
+    def _config_of(self, place: RunnableConfig) -> RunnableConfig:
+        return {"configurable": self._settings | place["configurable"]}
 
 
 async def covered_by_copy(saver: Saver) -> set[str]:
@@ -157,12 +193,12 @@ async def covered_by_copy(saver: Saver) -> set[str]:
 
 
 async def _read(
-    awaiting: Callable[[RunnableConfig], Awaitable[T]], blocking: Callable[[RunnableConfig], T], config: RunnableConfig
+    awaiting: Callable[P, Awaitable[T]], blocking: Callable[P, T], *arguments: P.args, **options: P.kwargs
 ) -> T:
     """Some checkpointers, such as SqliteSaver, have only synchronous methods."""
     with suppress(NotImplementedError):
-        return await awaiting(config)
-    return await asyncio.to_thread(blocking, config)
+        return await awaiting(*arguments, **options)
+    return await asyncio.to_thread(blocking, *arguments, **options)
 
 
 def _numbered(checkpoint: Checkpoint) -> dict[str, Any]:

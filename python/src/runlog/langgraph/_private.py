@@ -11,17 +11,21 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import CheckpointMetadata
+from langgraph.checkpoint.serde import types as stored_types
 from langgraph.prebuilt import ToolNode
+from langgraph.pregel import Pregel
 from langgraph.types import Command
 
 from .._frameworks import Framework
+from ._channels import with_whole_values
 
-LANGGRAPH = Framework("langgraph", oldest="1.1", newest="1.2")
+LANGGRAPH = Framework("langgraph", oldest="1.1", newest="1.3")
 LANGGRAPH.warn_if_untested()
 
 _names = LANGGRAPH.require(
     "langgraph._internal._constants",
     "CONFIG_KEY_CHECKPOINTER",
+    "CONFIG_KEY_DURABILITY",
     "CONFIG_KEY_RESUMING",
     "CONFIG_KEY_RUNTIME",
     "CONFIG_KEY_SCRATCHPAD",
@@ -49,6 +53,39 @@ LANGGRAPH.require_in(BaseChatModel, "BaseChatModel", "_agenerate_with_cache", "_
 _Loop = LANGGRAPH.require("langgraph.pregel._loop", "PregelLoop._first").PregelLoop
 _Handler = LANGGRAPH.require("langgraph.pregel._messages", "StreamMessagesHandler").StreamMessagesHandler
 _handlers = LANGGRAPH.require("langchain_core.tracers._streaming", "_StreamingCallbackHandler")
+_serde = LANGGRAPH.require("langgraph._internal._serde", "STRICT_MSGPACK_ENABLED", "build_serde_allowlist")
+
+
+def allowed_classes(graph: Pregel[Any, Any, Any, Any]) -> set[tuple[str, ...]]:
+    """Returns the classes that a graph may load with LANGGRAPH_STRICT_MSGPACK. Without that, it returns none.
+
+    LangGraph tells them to the checkpointer of `compile`. A copy of the graph, as `with_config` makes it, forgets them.
+    """
+    if not _serde.STRICT_MSGPACK_ENABLED:
+        return set()
+    schemas = [graph.context_schema, *getattr(getattr(graph, "builder", None), "schemas", ())]
+    return {*(graph._serde_allowlist or _serde.build_serde_allowlist(schemas=schemas, channels=graph.channels))}
+
+
+def plain_value(value: Any) -> Any:
+    """Returns the value in a snapshot of a DeltaChannel, or in a first `update_state` of a TranscriptChannel."""
+    if _is_a(value, "_TranscriptWrite"):
+        return [entry.value for entry in value.entries]
+    return value.value if _is_a(value, "_DeltaSnapshot") else value
+
+
+def is_transcript_pointer(value: Any) -> bool:
+    """Reports whether another checkpointer keeps the messages of a TranscriptChannel beside the checkpoint."""
+    return _is_a(value, "_TranscriptRef")
+
+
+def _is_a(value: Any, name: str) -> bool:
+    return isinstance(value, getattr(stored_types, name, ()))  # older versions lack these classes
+
+
+def waits_for_checkpoints(config: RunnableConfig) -> bool:
+    """Reports whether a graph runs with `durability="sync"`."""
+    return config["configurable"].get(_names.CONFIG_KEY_DURABILITY) == "sync"
 
 
 def checkpointer_of(config: RunnableConfig) -> object:
@@ -61,8 +98,11 @@ def context_of(config: RunnableConfig) -> object:
     return getattr(config["configurable"].get(_names.CONFIG_KEY_RUNTIME), "context", None)
 
 
-def renumber(config: RunnableConfig, answers: list[Any], first_subgraph: int) -> None:
-    """Changes a config, so that the next interrupts get these answers, and subgraphs count from a number."""
+def renumber(config: RunnableConfig, answers: list[Any], first_subgraph: int) -> int:
+    """Changes a config, so that the next interrupts get these answers, and subgraphs count from a number.
+
+    It returns the number of the first interrupt without an answer.
+    """
     node = config["configurable"][_names.CONFIG_KEY_SCRATCHPAD]
     own = dataclasses.replace(
         node,
@@ -70,13 +110,18 @@ def renumber(config: RunnableConfig, answers: list[Any], first_subgraph: int) ->
         interrupt_counter=itertools.count(len(node.resume)).__next__,
         subgraph_counter=itertools.count(first_subgraph).__next__,
     )
-    send = config["configurable"][_names.CONFIG_KEY_SEND]
-    config["configurable"] = {
-        **config["configurable"],
-        _names.CONFIG_KEY_SCRATCHPAD: own,
-        # `interrupt()` would store these answers as those of the node, and the node's next question would get one.
-        _names.CONFIG_KEY_SEND: lambda writes: send([write for write in writes if write[0] != RESUME]),
-    }
+    config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SCRATCHPAD: own}
+    return len(own.resume)
+
+
+def writer_in(config: RunnableConfig) -> Any:
+    """Returns the function that adds pairs of a channel and a value to the writes of a node."""
+    return config["configurable"][_names.CONFIG_KEY_SEND]
+
+
+def set_writer(config: RunnableConfig, writer: Any) -> None:
+    """Replaces that function for the code that gets a config."""
+    config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SEND: writer}
 
 
 def wrappers_of(node: ToolNode) -> tuple[Any, Any]:
@@ -130,6 +175,7 @@ def continue_at_checkpoints(
     """
 
     def begin(loop: Any, call: Callable[[], Any]) -> Any:
+        loop.channels = with_whole_values(loop.channels)
         settings, place = loop.config["configurable"], loop.checkpoint_config["configurable"]
         if settings.get(_names.CONFIG_KEY_RESUMING):
             is_new = is_new_call(loop.checkpointer, loop.config, loop.checkpoint_metadata)
@@ -137,7 +183,7 @@ def continue_at_checkpoints(
         if settings.get(_names.CONFIG_KEY_RESUMING, loop.input is None or isinstance(loop.input, Command)):
             is_time_travel = settings.get("checkpoint_ns") in settings.get("checkpoint_map", ())
             if loop.is_nested and not settings.get("checkpoint_id") and not is_time_travel:
-                # Each subgraph gets `checkpoint_id=None`, and LangGraph only looks for the key.
+                # Each subgraph gets `checkpoint_id=None`, and LangGraph 1.1 only looks for the key.
                 loop.is_replaying = False
             if (first := first_step(loop.checkpointer, place["checkpoint_ns"])) is not None:
                 loop.stop -= loop.step - first

@@ -56,8 +56,7 @@ class Reopening:
 
     def calls(self) -> BegunCalls:
         """Returns the calls that have begun since the question."""
-        known = (self._saver.load(value) for _, values in self._paused(self._asked) for value in values.values())
-        calls = BegunCalls(self._asked.effects, known, self._saver.load)
+        calls = BegunCalls(self._asked.effects, self._known(), self._saver.load)
         hold = self._execution.hold
         for change in self._store.history[self._start :]:
             answers, own = self._answers[change.run_id], change.run_id == hold.run_id
@@ -108,6 +107,17 @@ class Reopening:
         thread = self._execution.hold.thread_id
         for namespace, newest in state.paused(thread):
             yield namespace, state.checkpoints[thread, namespace][newest].values
+
+    def _known(self) -> Iterator[Any]:
+        """Yields values with all messages from before the question.
+
+        A checkpoint lacks them if an older package has stored a DeltaChannel, or if a channel has a format of its own.
+        """
+        load, thread = self._saver.load, self._execution.hold.thread_id
+        for namespace, stored in self._paused(self._asked):
+            yield (values := {channel: load(value) for channel, value in stored.items()})
+            if not isinstance(values.get("messages"), list):
+                yield from map(load, self._asked.written(thread, namespace, "messages"))
 
     def _unrecorded(self) -> Iterator[tuple[str, Json]]:
         """Yields the effects of runs that are not part of the state. Older versions have left such runs."""

@@ -1,8 +1,7 @@
 """The checkpointer."""
 
-import functools
 import itertools
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Collection, Iterator, Sequence
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
@@ -25,18 +24,12 @@ from ._draining import Draining
 from ._effects import insert_untold, told_by
 from ._format import Operation, Stored, Value
 from ._late import LateMessages
-from ._private import ERROR, INTERRUPT, RESUME, context_of, continue_at_checkpoints
+from ._private import ERROR, INTERRUPT, RESUME, context_of, continue_at_checkpoints, plain_value, waits_for_checkpoints
 from ._rejected import Rejected
 from ._store import Store
 from ._threads import wait_for
 from ._untracked import Limits, without_shell
-
-
-def _blocking(method: Any) -> Any:
-    def call(saver: "Saver", *arguments: Any, **options: Any) -> Any:
-        return wait_for(saver.store.execution.hold.loop, lambda: method(saver, *arguments, **options))
-
-    return functools.wraps(method)(call)  # LangGraph reads the signature
+from ._write_order import WriteOrder
 
 
 class Saver(BaseCheckpointSaver[int]):
@@ -52,10 +45,16 @@ class Saver(BaseCheckpointSaver[int]):
         self.invocation: list[Any] = []
         """The operation `invoke`, without the ids of messages."""
         self.rejected = Rejected()
+        self.write_order = WriteOrder()
         self.has_cache = False
         self.opened: set[str] = set()
         """The namespaces of the graphs that have begun or continued with this checkpointer."""
         self._edited: set[str] = set()  # the namespaces whose messages have changed without a new version
+
+    def with_allowlist(self, extra_allowlist: Collection[tuple[str, ...]]) -> "Saver":
+        """Allows more classes in this very object. A copy would leave the results of tools without them."""
+        self.serde = super().with_allowlist(extra_allowlist).serde
+        return self
 
     def dump(self, value: Any) -> Value:
         """Serializes a value for an operation."""
@@ -66,7 +65,7 @@ class Saver(BaseCheckpointSaver[int]):
 
     def load(self, stored: Stored) -> Any:
         """Returns a new copy of a stored value."""
-        return self.rejected.leave_out(self.serde.loads_typed(self.store.format.join(stored)))
+        return self.rejected.leave_out(plain_value(self.serde.loads_typed(self.store.format.join(stored))))
 
     def first_step(self, namespace: str) -> int | None:
         """Returns the step at which an earlier host of this run has begun or resumed a graph of `invoke`."""
@@ -131,6 +130,8 @@ class Saver(BaseCheckpointSaver[int]):
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
         thread, namespace = _place_of(config)
+        checkpoint = checkpoint.copy()
+        checkpoint["channel_values"] = {name: plain_value(one) for name, one in checkpoint["channel_values"].items()}
         parent_id = get_checkpoint_id(config)
         parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
         told = self._tell(namespace, checkpoint) if self._display else []
@@ -155,6 +156,7 @@ class Saver(BaseCheckpointSaver[int]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         namespace = _place_of(config)[1]
+        self.write_order.written(task_id)
         writes = self._with_edits(namespace, writes, task_id)
         output = self._display.of_writes(namespace, writes, task_id, task_path) if self._display else Output()
         dumped = [
@@ -178,7 +180,28 @@ class Saver(BaseCheckpointSaver[int]):
         await self.store.commit([["delete_thread", str(thread_id)]])
 
     # A synchronous node that invokes a subgraph uses these, from its thread.
-    get_tuple, put, put_writes = _blocking(aget_tuple), _blocking(aput), _blocking(aput_writes)
+
+    def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        return wait_for(self.store.execution.hold.loop, lambda: self.aget_tuple(config))
+
+    def put(
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
+    ) -> RunnableConfig:
+        if waits_for_checkpoints(config):  # with another durability, the writes can come later or never
+            self.write_order.wait(_place_of(config)[1], metadata["step"])
+        return wait_for(self.store.execution.hold.loop, lambda: self.aput(config, checkpoint, metadata, new_versions))
+
+    def put_writes(
+        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
+    ) -> None:
+        try:
+            wait_for(self.store.execution.hold.loop, lambda: self.aput_writes(config, writes, task_id, task_path))
+        finally:  # the loop can have ended
+            self.write_order.written(task_id)
 
     def _with_edits(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str) -> Sequence[tuple[str, Any]]:
         """A guardrail can change a message in place and return nothing. LangGraph's result has that edit."""

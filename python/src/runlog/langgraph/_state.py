@@ -35,6 +35,8 @@ class GraphState:
         """The ids of the user's messages that were part of an input."""
         self.asked_in: dict[str, str] = {}
         """For each interrupt, the last run that has raised it."""
+        self.passed: set[str] = set()
+        """The interrupts after which their node has raised one with another id."""
         self.paused_in: dict[tuple[str, str], str] = {}
         """By thread and namespace: the last run in which the graph has raised an interrupt."""
         self.tool_results: dict[str, Stored] = {}
@@ -55,6 +57,8 @@ class GraphState:
         self.context_changes: defaultdict[tuple[str, str, str], list[Stored]] = defaultdict(list)
         """By run, invocation and the namespace of the graph that has got the context."""
         self._paused_call: str | None = None  # `ask` follows its `tool_pause`
+        self._paused_task: str | None = None  # or its `writes`
+        self._task_questions: dict[str, list[str]] = {}
 
     def newest_checkpoint(self, thread_id: str, namespace: str = "") -> str | None:
         """Returns the id of the checkpoint that was stored last."""
@@ -68,9 +72,16 @@ class GraphState:
                 if any(channel == INTERRUPT for channel, _ in writes.values()):
                     yield namespace, newest
 
+    def written(self, thread_id: str, namespace: str, channel: str) -> Iterator[Stored]:
+        """Yields all that the nodes of a graph have written to a channel."""
+        for id in self.checkpoints[thread_id, namespace]:
+            writes = self.writes.get((thread_id, namespace, id), {}).values()
+            yield from (value for name, value in writes if name == channel)
+
     def apply(self, operation: Operation, run_id: str) -> None:
         """Applies an operation that is stored in a run. These forms must stay readable for ever."""
         paused_call, self._paused_call = self._paused_call, None
+        paused_task, self._paused_task = self._paused_task, None
         match operation:
             case ["checkpoint", thread, namespace, id, parent_id, body, values]:
                 self.checkpoints[thread, namespace][id] = SavedCheckpoint(parent_id, body, values)
@@ -80,7 +91,7 @@ class GraphState:
                     if index < 0 or (task_id, index) not in saved:  # errors and interrupts replace earlier ones
                         saved[task_id, index] = channel, value
                 if any(channel == INTERRUPT for _, channel, _ in writes):
-                    self.paused_in[thread, namespace] = run_id
+                    self.paused_in[thread, namespace], self._paused_task = run_id, task_id
                     answers = next((value for _, channel, value in writes if channel == RESUME), None)
                     node = checkpoint_id, task_id
                     self.node_answers[node] = answers or self.node_answers.get(node)
@@ -97,6 +108,10 @@ class GraphState:
                 self.asked_in.update(dict.fromkeys(interrupt_ids, run_id))
                 if paused_call:
                     self.tool_questions[paused_call] = interrupt_ids
+                if paused_task:
+                    self.passed.update(self._task_questions.get(paused_task, ()))
+                    self._task_questions[paused_task] = interrupt_ids
+                self.passed.difference_update(interrupt_ids)
             case ["tool_begin", call]:
                 self.tools_in_progress.add(call)
             case ["tool_pause", call, answers]:

@@ -59,16 +59,15 @@ def durable_tools(
 
     async def wrap(request: ToolCallRequest, execute: Execute) -> Result:
         config, name = request.runtime.config, request.tool_call["name"]
-        repeat = name not in protection.no_repeat
         if (calls := calls_of(config)) is None:
-            if not repeat and isinstance(checkpointer_of(config), Saver):
+            if name in protection.no_repeat and isinstance(checkpointer_of(config), Saver):
                 raise ValueError(f"no_repeat protects the tool {name} only if runlog.langgraph.invoke runs the graph")
             if current_run.get():
                 warn_once("durable_tools protects the tool %s only if runlog.langgraph.invoke runs its graph", name)
             return await execute(request)
         with calls.fatal():
             protection.check()
-        return await calls.perform(request, execute, repeat=repeat)
+        return await calls.perform(request, execute, protection.no_repeat)
 
     return wrap
 

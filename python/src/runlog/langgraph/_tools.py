@@ -10,14 +10,14 @@ import json
 import uuid
 import zlib
 from collections import Counter, defaultdict
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
-from langchain_core.messages import ToolMessage
+from langchain_core.messages import ToolCall, ToolMessage
 from langchain_core.runnables import RunnableConfig
 from langgraph.config import get_config
 from langgraph.errors import GraphBubbleUp, GraphInterrupt
@@ -41,6 +41,7 @@ from .._step import Attempt
 from .._steps._scopes import Framework, current_framework, escape
 from ._answers import Answers
 from ._contexts import Contexts
+from ._direct_writes import Writes, replay, watch_writes, with_writes
 from ._display import Display, node_namespace
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
@@ -48,6 +49,7 @@ from ._format import Operation
 from ._isolation import interrupt_id, own_interrupt
 from ._messages import results_in
 from ._private import checkpointer_of, renumber
+from ._reviews import edit_of
 from ._saver import Saver
 
 Result = ToolMessage | Command[Any]
@@ -61,12 +63,21 @@ class _Call:
     request: ToolCallRequest
     execute: Execute
     repeat: bool
+    no_repeat: Collection[str]
+    """The tools that its `durable_tools` protects."""
+    edit: Json | None
+    """The `name` and `args` from a reviewer."""
     namespace: str
     id: str
     """Its id in the log. Only the messages of the graph have that of the provider."""
     key: str
     """What it is known by in all runs."""
     task: asyncio.Task[Any]
+    writes: Writes = field(default_factory=list)
+
+    def replay(self, stored: Any) -> Result:
+        result: Result = replay(stored, self.request.runtime.config)
+        return result
 
     def error(self, content: str) -> ToolMessage:
         asked = self.request.tool_call
@@ -141,20 +152,24 @@ class ToolCalls(BaseCallbackHandler):
         interrupts = self._interrupts.get(namespace)
         return GraphInterrupt(tuple(interrupts.values())) if interrupts else None
 
-    async def perform(self, request: ToolCallRequest, execute: Execute, *, repeat: bool) -> Result:
+    async def perform(self, request: ToolCallRequest, execute: Execute, no_repeat: Collection[str]) -> Result:
         """Returns the stored result of a call, or performs the call."""
         namespace = request.runtime.config["configurable"]["checkpoint_ns"]
         call_id = logged_id(request.tool_call["id"] or "")
+        edit = edit_of(request, self._store.answers())
+        name = (edit or request.tool_call)["name"]
+        repeat = name not in no_repeat
         with self.fatal():
-            if not repeat and not _unrepeatable.get() and not self._has_checkpoints(request.runtime.config):
+            if not repeat and _may_run_again() and not self._has_checkpoints(request.runtime.config):
                 raise ValueError(
-                    f"no_repeat cannot protect the tool {request.tool_call['name']}, because its graph does not use "
+                    f"no_repeat cannot protect the tool {name}, because its graph does not use "
                     "the run's checkpointer. Remove checkpointer=False, and give the graph no `configurable` of its own"
                 )
         progress, outer = self._execution.progress, self._execution.scopes.attempt()
         if refusal := progress.refusal(outer):
             await progress.refuse(refusal)
-        call = _Call(request, execute, repeat, namespace, call_id, self._identify(request, namespace), this_task())
+        key = self._identify(request.tool_call, edit, namespace)
+        call = _Call(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task())
         try:
             with progress.running(self._step_name(call_id), outer), self.as_current():
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
@@ -205,10 +220,24 @@ class ToolCalls(BaseCallbackHandler):
             if questions := self.questions(namespace):
                 raise questions
             self._earlier.replace_refusals(outputs)
+            self._earlier.remove_edit_notices(outputs)
 
     def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
             check_pause(f"{escape(namespace)}#1", self._execution.journal.begun)
+
+    def on_tool_start(self, serialized: Json, input_str: str, **details: Any) -> None:
+        """An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents."""
+        name, around = serialized.get("name"), _calls_around.get()
+        if not _may_run_again() or not any(name in call.no_repeat for call in around):
+            return
+        namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", around[-1].namespace)
+        if details.get("tool_call_id") and namespace != around[-1].namespace:
+            with self.fatal():
+                raise ValueError(
+                    f"no_repeat cannot protect the tool {name} in the agent inside the tool "
+                    f"{around[-1].request.tool_call['name']}. Give that agent durable_tools, too"
+                )
 
     def _place(self) -> str:
         """A new host skips finished nodes, so the names of steps count only inside their node."""
@@ -223,11 +252,13 @@ class ToolCalls(BaseCallbackHandler):
         graph = config["configurable"]["checkpoint_ns"].rpartition("|")[0]
         return isinstance(checkpointer_of(config), Saver) and (is_task or graph in self._saver.opened)
 
-    def _identify(self, request: ToolCallRequest, namespace: str) -> str:
+    def _identify(self, asked: ToolCall, edit: Json | None, namespace: str) -> str:
         """Returns the key of a call. A node can use an id twice, or for other arguments next time."""
-        asked = request.tool_call
-        content = json.dumps([asked["name"], asked["args"]], default=lambda value: type(value).__name__)
-        call = f"{namespace} {asked['id'] and logged_id(asked['id'])} {zlib.crc32(content.encode()):x}"
+        state, place = self._store.state, f"{namespace} {asked['id'] and logged_id(asked['id'])}"
+        call = f"{place} {_checksum(asked)}"
+        # An older package can have begun the call without knowing of its edit.
+        if edit and f"{call} 1" not in {*state.tools_in_progress, *state.tool_results, *state.tool_answers}:
+            call = f"{place} {_checksum(edit)}"
         self._uses[namespace][call] += 1
         return f"{call} {self._uses[namespace][call]}"
 
@@ -239,12 +270,12 @@ class ToolCalls(BaseCallbackHandler):
     async def _result(self, call: _Call) -> Result:
         state = self._store.state
         if call.key in state.tool_results:
-            stored: Result = self._saver.load(state.tool_results[call.key])
-            return stored
-        result: Result | None = self._earlier.outcome(call.request.tool_call["id"] or "", call.key, repeat=call.repeat)
+            return call.replay(self._saver.load(state.tool_results[call.key]))
+        graph_id = call.request.tool_call["id"] or ""
+        result: Result | None = self._earlier.outcome(graph_id, call.key, repeat=call.repeat, is_edited=bool(call.edit))
         if result is not None:
             await self._store_result(call, result, self._result_events(call, result), None)
-            return result
+            return call.replay(result)
         name = self._step_name(call.id)
         raised_here = self._failures.pop(call.key, None)
         self._unfinished.pop(call.key, None)
@@ -266,7 +297,7 @@ class ToolCalls(BaseCallbackHandler):
 
     async def _attempt(self, attempt: Attempt, call: _Call) -> Result:
         changes: list[Operation] = []
-        unrepeatable_before = _unrepeatable.set(_unrepeatable.get() or not call.repeat)
+        around_before = _calls_around.set((*_calls_around.get(), call))
         try:
             with self._contexts.tool(call.request.tool_call["name"], call.id, call.namespace) as changes:
                 result = await self._execute(attempt, call)
@@ -275,13 +306,13 @@ class ToolCalls(BaseCallbackHandler):
                 await self._store.commit(changes)
             raise
         finally:
-            _unrepeatable.reset(unrepeatable_before)
+            _calls_around.reset(around_before)
         try:
             await self._store_outcome(attempt, call, result, changes)
         except Exception as error:  # a retry of the node or of the run would repeat the effect
             record = {"step": attempt.name, **unstored_members(error), **attempt.measures()}
             content = f"The tool has run, but its result could not be stored: {record['error']}"
-            result = call.error(content)
+            result, call.writes = call.error(content), []
             events = [*attempt.failure_events(), *self._result_events(call, result)]
             await self._store_result(call, result, events, record, changes)
         return result
@@ -299,7 +330,7 @@ class ToolCalls(BaseCallbackHandler):
 
     async def _begin(self, name: str, call: _Call) -> None:
         self._execution.begun_calls.add(call.id)
-        if self._store.answers() and (corrections := self._display.of_earlier_call(call.id)):
+        if self._store.answers() and (corrections := self._display.of_earlier_call(call.id, call.edit)):
             await self._store.commit([], corrections=corrections)
         record, hold = {"begin": name}, self._execution.hold
         if self._store.answers():  # a run with another answer needs the call and its key
@@ -320,7 +351,8 @@ class ToolCalls(BaseCallbackHandler):
         answers = self._saver.load(earlier) if earlier else []
         if (own_id := interrupt_id(call.key)) in self._answers:
             answers.append(self._answers[own_id])
-        renumber(call.request.runtime.config, answers, first_subgraph=int(own_id[:12], 16))
+        number = renumber(call.request.runtime.config, answers, first_subgraph=int(own_id[:12], 16))
+        call.writes = watch_writes(call.request.runtime.config)
         hold, progress = self._execution.hold, self._execution.progress
         try:
             self._unfinished[call.key] = call, attempt
@@ -333,7 +365,7 @@ class ToolCalls(BaseCallbackHandler):
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
                 check_pause(attempt.name, self._execution.journal.begun)
-                asked = [own_interrupt(interrupt, call.namespace, call.key) for interrupt in error.args[0]]
+                asked = [own_interrupt(interrupt, call.namespace, number, call.key) for interrupt in error.args[0]]
                 ids = [interrupt.id for interrupt in asked]
                 await self._store.commit([["tool_pause", call.key, self._saver.dump(answers)], ["ask", ids]])
                 self._answers.pop(own_id, None)
@@ -353,7 +385,8 @@ class ToolCalls(BaseCallbackHandler):
     ) -> None:
         for message in results_in(result):
             message.id = message.id or str(uuid.uuid4())
-        await self._store.commit([["tool_result", call.key, self._saver.dump(result)], *changes], events, record)
+        stored = self._saver.dump(with_writes(result, call.writes))
+        await self._store.commit([["tool_result", call.key, stored], *changes], events, record)
         if record:
             self._execution.journal.finished[record["step"]] = record
 
@@ -364,8 +397,17 @@ class ToolCalls(BaseCallbackHandler):
 
 
 _current_calls: ContextVar[ToolCalls | None] = ContextVar("runlog_tool_calls", default=None)
-_unrepeatable: ContextVar[bool] = ContextVar("runlog_unrepeatable", default=False)
-"""Whether the caller is inside a tool of `no_repeat`."""
+_calls_around: ContextVar[tuple[_Call, ...]] = ContextVar("runlog_calls_around", default=())
+
+
+def _checksum(call: ToolCall | Json) -> str:
+    content = json.dumps([call["name"], call["args"]], default=lambda value: type(value).__name__)
+    return f"{zlib.crc32(content.encode()):x}"
+
+
+def _may_run_again() -> bool:
+    """Reports whether the caller is outside all tools of `no_repeat`."""
+    return all(call.repeat for call in _calls_around.get())
 
 
 def calls_of(config: RunnableConfig) -> ToolCalls | None:

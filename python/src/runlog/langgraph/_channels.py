@@ -1,0 +1,84 @@
+"""A checkpoint in runlog has the whole value of each channel.
+
+A DeltaChannel or a TranscriptChannel leaves its value out of a checkpoint, to save space. runlog stores the common
+parts of values only once anyway. So it takes the value from the channel, and other modules see plain lists of messages.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from langchain_core.messages import HumanMessage
+from langgraph.channels import BaseChannel, BinaryOperatorAggregate, LastValue
+from langgraph.graph.message import add_messages
+
+Channel = BaseChannel[Any, Any, Any]
+
+_PARTIAL = {"DeltaChannel", "TranscriptChannel"}  # by name, because older versions lack them
+
+
+class _Whole(Channel):
+    """Works like another channel, but has the `checkpoint` of BaseChannel, which returns the value."""
+
+    def __init__(self, inner: Channel) -> None:
+        super().__init__(inner.typ, inner.key)
+        self._inner = inner
+
+    @property
+    def ValueType(self) -> Any:
+        return self._inner.ValueType
+
+    @property
+    def UpdateType(self) -> Any:
+        return self._inner.UpdateType
+
+    def copy(self) -> "_Whole":
+        return _Whole(self._inner.copy())
+
+    def from_checkpoint(self, checkpoint: Any) -> "_Whole":
+        return _Whole(self._inner.from_checkpoint(checkpoint))
+
+    def get(self) -> Any:
+        return self._inner.get()
+
+    def update(self, values: Sequence[Any]) -> bool:
+        return self._inner.update(values)
+
+    def consume(self) -> bool:
+        return self._inner.consume()
+
+    def finish(self) -> bool:
+        return self._inner.finish()
+
+
+def with_whole_values(channels: Mapping[str, Channel]) -> dict[str, Channel]:
+    """Returns the channels of a running graph in a form whose checkpoints have their values."""
+    return {name: _Whole(one) if is_partial(name, one) else one for name, one in channels.items()}
+
+
+def is_partial(name: str, channel: object) -> bool:
+    """Reports whether a channel can have something else in a checkpoint, but also continues from its plain value."""
+    if any(cls.__name__ in _PARTIAL for cls in type(channel).__mro__):
+        return True
+    return name == "messages" and not isinstance(channel, BinaryOperatorAggregate | LastValue) and has_list(channel)
+
+
+def has_list(channel: object) -> bool:
+    """Reports whether a channel takes a list of messages from a checkpoint, and gives it to its nodes."""
+    messages = [HumanMessage("", id="1")]
+    try:
+        return isinstance(channel, BaseChannel) and channel.from_checkpoint([*messages]).get() == messages
+    except Exception:  # it has a format of its own, or stores nothing
+        return False
+
+
+def goes_by_ids(channel: object) -> bool:
+    """Reports whether a channel keeps its messages, and replaces the one whose id it gets again."""
+    if not isinstance(channel, BaseChannel) or not is_partial("messages", channel):
+        return getattr(channel, "operator", None) is add_messages
+    messages = [HumanMessage("", id="1"), HumanMessage("", id="2")]
+    trial = channel.from_checkpoint([*messages])
+    try:
+        trial.update([messages[:1]])
+    except Exception:  # its messages have another form
+        return False
+    return bool(trial.get() == messages)

@@ -1,0 +1,41 @@
+"""What a tool writes to the state beside its result, as the file tools of Deep Agents and `push_ui_message` do.
+
+LangGraph keeps these writes only when the node ends. If the node runs again, a finished tool does not. So the writes
+are stored with its result.
+"""
+
+from typing import Any
+
+from langchain_core.runnables import RunnableConfig
+
+from ._private import RESUME, set_writer, writer_in
+
+Writes = list[tuple[str, Any]]
+
+_WRITES = "runlog.writes"
+
+
+def watch_writes(config: RunnableConfig) -> Writes:
+    """Changes the config of a call, and returns a list that gets its writes."""
+    send, seen = writer_in(config), Writes()
+
+    def write(writes: Writes) -> None:
+        # `interrupt()` would store the call's answers as those of the node, and the node's next question would get one.
+        seen.extend(kept := [one for one in writes if one[0] != RESUME])
+        send(kept)
+
+    set_writer(config, write)
+    return seen
+
+
+def with_writes(result: Any, writes: Writes) -> Any:
+    """Returns the stored form of a result."""
+    return {"result": result, _WRITES: writes} if writes else result
+
+
+def replay(stored: Any, config: RunnableConfig) -> Any:
+    """Gives a node the writes of a stored result, and returns that result."""
+    if not (isinstance(stored, dict) and _WRITES in stored):
+        return stored
+    writer_in(config)([(channel, value) for channel, value in stored[_WRITES]])
+    return stored["result"]
