@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	pinned       = regexp.MustCompile(`([\w-]+)(?:\[[\w,]+\])?==([\w.]+)`)
+	pinned       = regexp.MustCompile(`([\w-]+)(?:\[[\w,-]+\])?==([\w.]+)`)
 	testedRow    = regexp.MustCompile("(?m)^\\| `([\\w-]+)` \\| ([\\w.]*) ?\\| ([\\w.]+) \\|$")
 	installLine  = regexp.MustCompile(`pip install (.*)`)
 	adapterRange = regexp.MustCompile(`Framework\("([\w-]+)", oldest="([\d.]+)", newest="([\d.]+)"\)`)
