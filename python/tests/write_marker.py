@@ -1,6 +1,6 @@
 """Lets a model answer with a marker, through one adapter. conformance/js/erase.test.js then erases it.
 
-Usage: write_marker.py ENVIRONMENT URL THREAD MARKER. Each environment of python/check has only its own framework.
+Usage: write_marker.py ADAPTER URL THREAD MARKER.
 """
 
 import asyncio
@@ -11,7 +11,7 @@ import httpx
 
 import runlog
 
-environment, url, thread_id, marker = sys.argv[1:]
+adapter, url, thread_id, marker = sys.argv[1:]
 question = {"messages": [{"id": "1", "role": "user", "content": "Hello"}]}
 choice = {"index": 0, "finish_reason": "stop", "message": {"role": "assistant", "content": marker}}
 
@@ -47,7 +47,7 @@ async def with_transport(run: runlog.Run) -> None:
 
 
 async def main() -> None:
-    agent = {"langgraph": with_langgraph, "openai-agents": with_openai_agents, "models": with_transport}[environment]
+    agent = {"langgraph": with_langgraph, "openai-agents": with_openai_agents, "models": with_transport}[adapter]
     async with runlog.Client(url) as log:
         outcome = await log.record(agent, thread_id=thread_id, input=question)
     assert outcome.status == "completed", outcome

@@ -57,6 +57,15 @@ async def test_a_subagent_without_durable_tools_does_not_pay(stage: Stage) -> No
     assert keys() == (0, 0)
 
 
+async def test_no_repeat_also_holds_in_a_subagent_with_other_options(stage: Stage) -> None:
+    inner = clerk(Cashier(), wrap_tool_call(durable_tools()))
+    agent = runs(deep_agent(Script(rounds=[[DELEGATE]]), [payments.pay], ["pay"], subagents=[inner]))
+    with ledger.holding(["pay"]):
+        await stage.release_at(agent, run_id := await stage.ask(), "pay")
+    await stage.take(agent, run_id)
+    assert (keys(), ledger.entries("model reads")) == ((1, 1), [f"model reads {INTERRUPTED}"])
+
+
 @pytest.mark.parametrize("last", [EDIT, NO], ids=["edit", "no"])
 @pytest.mark.parametrize(("point", "result"), [("model 2", "paid 900"), ("pay", INTERRUPTED)])
 async def test_another_decision_does_not_pay_again(stage: Stage, point: str, result: str, last: Any) -> None:

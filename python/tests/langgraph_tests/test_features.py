@@ -5,16 +5,18 @@ from typing import Any
 
 import pytest
 from comparison import Case, Deaths, Script, compare, compare_move
-from features import CASES, DECISIONS, REFUND, agent, chain, says
+from features import CASES, DECISIONS, REFUND, agent, chain, refund, says
 from graphs import runs
-from langchain.agents.middleware import HumanInTheLoopMiddleware
+from langchain.agents import create_agent
+from langchain.agents.middleware import HumanInTheLoopMiddleware, wrap_tool_call
 from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.types import interrupt
 from versions import since
 
 import feature_table
 import ledger
 from feature_table import Row
-from runlog.langgraph import invoke
+from runlog.langgraph import durable_tools, invoke
 from stage import Stage
 
 BREAKPOINTS = Row("`interrupt_before`, `interrupt_after`", False, "a new host would pass them. Call `interrupt()`")
@@ -64,6 +66,16 @@ async def test_a_review_for_each_call_takes_a_denial(stage: Stage, resume: dict[
     await stage.turn(runs(graph), {"resume": [{"interruptId": asked["id"], **resume}]})
     assert [result.startswith("User rejected") for result in await stage.contents("tool")] == [True]
     assert ledger.entries("tool") == []
+
+
+async def test_middleware_inside_the_step_gets_its_decision(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    @wrap_tool_call
+    async def confirm(request: Any, handler: Any) -> Any:
+        assert interrupt({"ask": "Refund?"}) is True
+        return await handler(request)
+
+    graph = create_agent(Script(rounds=[[REFUND]]), [refund], middleware=[wrap_tool_call(durable_tools()), confirm])
+    await compare(stage, Case(lambda: graph, ["Hello", True]), monkeypatch)
 
 
 @pytest.mark.parametrize("option", ["interrupt_before", "interrupt_after"])

@@ -77,7 +77,6 @@ async def test_the_own_loop_survives_a_kill_and_answers_again(host: Host) -> Non
 
 async def test_pydantic_ai_survives_an_approval_and_a_kill(host: Host) -> None:
     pytest.importorskip("pydantic_ai")
-    pytest.importorskip("ag_ui")
     host.start(OWN_LOOP.replace("async def main", f"{PYDANTIC_AI}\nasync def main"))
     [asked] = (await host.thread_after(await host.log.ask(question("Pay"), thread_id="chat")))["interrupts"]
     run_id = await host.log.ask(answer(asked["interrupt"], {"approved": True}), thread_id="chat")

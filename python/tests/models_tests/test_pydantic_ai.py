@@ -59,7 +59,6 @@ async def test_two_hosts_send_the_requests_of_the_framework_alone(
 async def test_the_example_pays_only_the_approved_call_once(
     stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch, accident: str
 ) -> None:
-    pytest.importorskip("ag_ui")
     model = providers.model(*TURNS, faults=[None, {"hang": 1} if accident == "takeover" else {"status": 400}])
     monkeypatch.setenv("OPENAI_BASE_URL", model.url)
     monkeypatch.setenv("OPENAI_API_KEY", KEY)

@@ -1,7 +1,8 @@
-"""A checkpoint in runlog has the whole value of each channel.
+"""A checkpoint in runlog has the whole value of each of LangGraph's channels.
 
 A DeltaChannel or a TranscriptChannel leaves its value out of a checkpoint, to save space. runlog stores the common
-parts of values only once anyway. So it takes the value from the channel, and other modules see plain lists of messages.
+parts of values only once anyway, unless they are encrypted. So it takes the value from the channel, and other modules
+see plain lists of messages. A program's own channel keeps its checkpoints, which can have more than its value.
 """
 
 from collections.abc import Mapping, Sequence
@@ -52,28 +53,17 @@ class _Whole(Channel):
 
 def with_whole_values(channels: Mapping[str, Channel]) -> dict[str, Channel]:
     """Returns the channels of a running graph in a form whose checkpoints have their values."""
-    return {name: _Whole(one) if is_partial(name, one) else one for name, one in channels.items()}
+    return {name: _Whole(one) if _is_partial(one) else one for name, one in channels.items()}
 
 
-def is_partial(name: str, channel: object) -> bool:
-    """Reports whether a channel can have something else in a checkpoint, but also continues from its plain value."""
-    if any(cls.__name__ in _PARTIAL for cls in type(channel).__mro__):
-        return True
-    return name == "messages" and not isinstance(channel, BinaryOperatorAggregate | LastValue) and has_list(channel)
-
-
-def has_list(channel: object) -> bool:
-    """Reports whether a channel takes a list of messages from a checkpoint, and gives it to its nodes."""
-    messages = [HumanMessage("", id="1")]
-    try:
-        return isinstance(channel, BaseChannel) and channel.from_checkpoint([*messages]).get() == messages
-    except Exception:  # it has a format of its own, or stores nothing
-        return False
+def stores_its_value(channel: object) -> bool:
+    """Reports whether the checkpoints have the very value that a channel gives to its nodes."""
+    return isinstance(channel, BinaryOperatorAggregate | LastValue) or _is_partial(channel)
 
 
 def goes_by_ids(channel: object) -> bool:
     """Reports whether a channel keeps its messages, and replaces the one whose id it gets again."""
-    if not isinstance(channel, BaseChannel) or not is_partial("messages", channel):
+    if not isinstance(channel, BaseChannel) or not _is_partial(channel):
         return getattr(channel, "operator", None) is add_messages
     messages = [HumanMessage("", id="1"), HumanMessage("", id="2")]
     trial = channel.from_checkpoint([*messages])
@@ -82,3 +72,7 @@ def goes_by_ids(channel: object) -> bool:
     except Exception:  # its messages have another form
         return False
     return bool(trial.get() == messages)
+
+
+def _is_partial(channel: object) -> bool:
+    return any(cls.__name__ in _PARTIAL for cls in type(channel).__mro__)

@@ -28,7 +28,7 @@ from .._times import timeout_of
 from .._warnings import warn_once
 from ._answers import Answers, consent_in
 from ._asides import Asides, is_aside
-from ._channels import goes_by_ids, has_list
+from ._channels import goes_by_ids, stores_its_value
 from ._contexts import Contexts
 from ._display import Display
 from ._draining import Draining
@@ -111,8 +111,8 @@ async def invoke(
         _check(one)
         if timeout:
             check_durable(one)
-    if steer and not has_list(graph.channels.get("messages")):
-        raise ValueError("steer needs a graph whose state has a list of `messages`")
+    if steer and not stores_its_value(graph.channels.get("messages")):
+        raise ValueError("steer needs a graph whose state has a list of `messages` in a channel of LangGraph")
     if _has_messages(input) and not allow_untrusted_instructions:
         input = {**input, "messages": without_untrusted(input["messages"])}  # the host can pass `run.messages` on
     name = run._execution.scopes.next_name("%invoke")

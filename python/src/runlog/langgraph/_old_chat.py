@@ -15,7 +15,6 @@ from langgraph.pregel import Pregel
 from .._cluster._history import has_deleted_runs, read_first_messages
 from .._errors import RunlogError
 from .._events import Json
-from ._channels import is_partial
 from ._format import Operation
 from ._old_turns import read_turns, said_in
 from ._overlap import overlap_of
@@ -99,7 +98,7 @@ class OldChat:
     async def _messages(self, saved: CheckpointTuple) -> Any:
         values = saved.checkpoint["channel_values"]
         if "messages" in saved.checkpoint["channel_versions"] and not isinstance(values.get("messages"), list):
-            values = await self._values(saved)
+            values = await self._state(saved)
         return values.get("messages", values.get(PREVIOUS))
 
     async def _at(self, place: RunnableConfig) -> CheckpointTuple | None:
@@ -142,22 +141,20 @@ class OldChat:
                 if channel not in (ERROR, INTERRUPT, RESUME):
                     yield ["writes", *place, id, task_id, [[index, channel, saver.dump(value)]]]
 
+        values = await self._with_transcripts(saved, saved.checkpoint["channel_values"])
         pending = saved.pending_writes or []
         if not namespace:
-            return [*copy(id, None, await self._values(saved), pending)]
+            return [*copy(id, None, await self._state(saved) | values, pending)]
         # The channels of a subgraph can be unknown until it runs. It then computes a DeltaChannel from this parent.
         seeds, deltas = await self._deltas(saved)
         parent = [*copy(_DELTAS, None, await self._with_transcripts(saved, seeds), deltas)] if seeds or deltas else []
-        values = await self._with_transcripts(saved, saved.checkpoint["channel_values"])
         return [*parent, *copy(id, _DELTAS if parent else None, values, pending)]
 
-    async def _values(self, saved: CheckpointTuple) -> Json:
-        """Returns the whole values of a checkpoint of the outer graph. Its channels compute the missing ones."""
-        values, written = saved.checkpoint["channel_values"], saved.checkpoint["channel_versions"]
+    async def _state(self, saved: CheckpointTuple) -> Json:
+        """Reads a checkpoint of the outer graph through its channels, which compute the values that it lacks."""
         state = (await _read(self._graph.aget_state, self._graph.get_state, self._config_of(saved.config))).values
-        computed = {name: value for name, value in state.items() if name in written} if isinstance(state, dict) else {}
-        partial = {name: one for name, one in computed.items() if is_partial(name, self._graph.channels[name])}
-        return await self._with_transcripts(saved, computed | values | partial)
+        written = saved.checkpoint["channel_versions"]
+        return {name: value for name, value in state.items() if name in written} if isinstance(state, dict) else {}
 
     async def _deltas(self, saved: CheckpointTuple) -> tuple[Json, list[PendingWrite]]:
         """Returns the last stored values of the state's keys that a checkpoint lacks, and the writes since then."""

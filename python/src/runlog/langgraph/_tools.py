@@ -19,6 +19,7 @@ from typing import Any
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import ToolCall, ToolMessage
 from langchain_core.runnables import RunnableConfig
+from langchain_core.runnables.config import var_child_runnable_config
 from langgraph.config import get_config
 from langgraph.errors import GraphBubbleUp, GraphInterrupt
 from langgraph.prebuilt.tool_node import ToolCallRequest
@@ -74,6 +75,11 @@ class _Call:
     """What it is known by in all runs."""
     task: asyncio.Task[Any]
     writes: Writes = field(default_factory=list)
+
+    async def run(self) -> Result:
+        """Needs a task of its own. Later middleware gets the call's config, and so its answers."""
+        var_child_runnable_config.set(self.request.runtime.config)
+        return await self.execute(self.request)
 
     def replay(self, stored: Any) -> Result:
         result: Result = replay(stored, self.request.runtime.config)
@@ -158,7 +164,7 @@ class ToolCalls(BaseCallbackHandler):
         call_id = logged_id(request.tool_call["id"] or "")
         edit = edit_of(request, self._store.answers())
         name = (edit or request.tool_call)["name"]
-        repeat = name not in no_repeat
+        repeat = name not in no_repeat and not _is_protected_outside(name)
         with self.fatal():
             if not repeat and _may_run_again() and not self._has_checkpoints(request.runtime.config):
                 raise ValueError(
@@ -228,8 +234,8 @@ class ToolCalls(BaseCallbackHandler):
 
     def on_tool_start(self, serialized: Json, input_str: str, **details: Any) -> None:
         """An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents."""
-        name, around = serialized.get("name"), _calls_around.get()
-        if not _may_run_again() or not any(name in call.no_repeat for call in around):
+        name, around = serialized.get("name", ""), _calls_around.get()
+        if not _may_run_again() or not _is_protected_outside(name):
             return
         namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", around[-1].namespace)
         if details.get("tool_call_id") and namespace != around[-1].namespace:
@@ -356,7 +362,7 @@ class ToolCalls(BaseCallbackHandler):
         hold, progress = self._execution.hold, self._execution.progress
         try:
             self._unfinished[call.key] = call, attempt
-            result = await detached(progress, hold, attempt, lambda: call.execute(call.request), self._timeout)
+            result = await detached(progress, hold, attempt, call.run, self._timeout)
         except BaseException as error:
             if isinstance(error, Exception):  # after a cancel, the call stays unfinished
                 del self._unfinished[call.key]
@@ -403,6 +409,11 @@ _calls_around: ContextVar[tuple[_Call, ...]] = ContextVar("runlog_calls_around",
 def _checksum(call: ToolCall | Json) -> str:
     content = json.dumps([call["name"], call["args"]], default=lambda value: type(value).__name__)
     return f"{zlib.crc32(content.encode()):x}"
+
+
+def _is_protected_outside(name: str) -> bool:
+    """Reports whether an outer agent has a tool in its `no_repeat`. That also holds for the agents in its tools."""
+    return any(name in call.no_repeat for call in _calls_around.get())
 
 
 def _may_run_again() -> bool:
