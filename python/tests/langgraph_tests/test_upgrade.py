@@ -1,0 +1,75 @@
+"""A deploy replaces an earlier package and the oldest LangGraph, while a chat waits for a decision or pays."""
+
+import asyncio
+import os
+import subprocess
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import payments
+import pytest
+from graphs import sequence
+from langgraph.types import interrupt
+
+import ledger
+import runlog
+from cluster import REPOSITORY
+from runlog.langgraph import invoke
+from stage import INTERRUPTED, TESTS, Stage, answer
+
+
+@pytest.fixture
+def old_hosts(tmp_path: Path) -> Callable[[], Any]:
+    """Returns a context in which the stage starts its hosts with the old versions."""
+    subprocess.run([REPOSITORY / "scripts/old-source.sh", "5ad7ccf2", tmp_path, "python/src"], check=True)
+    command, env = [REPOSITORY / "python/environment", "oldest"], os.environ | {"RUNLOG_PYTHON": "3.11"}
+    folder = subprocess.check_output(command, env=env, text=True).strip()
+
+    @contextmanager
+    def context() -> Iterator[None]:
+        paths = [tmp_path / "python/src", TESTS, Path(__file__).parent]
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr("stage.sys", SimpleNamespace(executable=f"{folder}/bin/python", path=[*map(str, paths)]))
+            yield
+
+    return context
+
+
+async def ask(stage: Stage, agent: Any, input: Any) -> dict[str, Any]:
+    """Returns the interrupt with which a host process ends a run."""
+    host = stage.spawn(agent, await stage.ask(input))
+    assert (await asyncio.to_thread(host.communicate))[0] == "waiting\n"
+    [asked] = await stage.interrupts()
+    return asked
+
+
+@pytest.mark.parametrize("graph", ["with_middleware", "in_the_tool"])
+@pytest.mark.parametrize("is_cut_off", [False, True])
+async def test_a_payment(
+    stage: Stage, old_hosts: Any, graph: str, is_cut_off: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("GRAPH", graph)
+    monkeypatch.setenv("NO_REPEAT", "pay")
+    with old_hosts():
+        run_id = await stage.ask(answer(await ask(stage, payments.agent, "!pay"), payments.EDIT))
+        if is_cut_off:
+            (await stage.hang(payments.agent, run_id, "pay")).kill()
+    await stage.take(payments.agent, run_id)
+    [result] = await stage.contents("tool")
+    assert result.endswith(INTERRUPTED if is_cut_off else "paid 90")
+    assert ledger.entries("amount") == ["amount 90"]
+
+
+async def asks_three_times(run: runlog.Run) -> None:
+    await invoke(run, sequence(lambda _: {"messages": [("ai", str([interrupt(text) for text in "abc"]))]}))
+
+
+async def test_the_later_interrupts_of_a_node(stage: Stage, old_hosts: Any) -> None:
+    with old_hosts():
+        second = await ask(stage, asks_three_times, answer(await ask(stage, asks_three_times, "Hello"), 1))
+    await stage.turn(asks_three_times, answer(second, 2), "waiting")
+    await stage.turn(asks_three_times, answer(*await stage.interrupts(), 3))
+    assert await stage.contents("assistant") == ["[1, 2, 3]"]
