@@ -8,12 +8,13 @@ from comparison import Case, Script, compare, compare_move
 from features import DECISIONS, LIMA, REFUND, refund, weather
 from graphs import runs
 from langchain.agents.middleware import wrap_tool_call
+from langchain_core.tools import tool
 from payments import EDIT, NO, YES, Cashier
 from test_reopened import Chat, keys
 
 import ledger
 from runlog.langgraph import durable_tools
-from stage import INTERRUPTED, Stage
+from stage import INTERRUPTED, Stage, question, until
 
 create_deep_agent = pytest.importorskip("deepagents").create_deep_agent
 
@@ -105,3 +106,19 @@ async def test_a_summary_and_a_large_result(stage: Stage, monkeypatch: pytest.Mo
     graph = create_deep_agent(Script(rounds=[[LIMA]]), [weather], middleware=middleware)
     await compare(stage, Case(lambda: graph, ["One", "Two"]), monkeypatch)
     assert ledger.entries("prompt ['Notes'")
+
+
+@pytest.mark.parametrize("how", ["failed", "cancelled", "lost"])
+async def test_a_file_stays_if_another_call_does_not_finish(stage: Stage, how: str) -> None:
+    @tool
+    async def slow() -> None:
+        """Ends after the other call."""
+        await until(lambda: stage.contents("tool"))
+        await payments.reach("slow")
+
+    user = Chat(stage, beside=False)
+    user.agent = runs(deep_agent(Script(rounds=[[WRITE, ("slow", {})], [READ]], rounds_once=True), [slow]))
+    await user.fail(question("Write"), "slow", how)
+    await user.send(question("Read"))
+    written, _, read = await user.results()
+    assert (written, "Pack" in read) == ("Updated file /plan.md", True)

@@ -7,6 +7,7 @@ are stored with its result.
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
+from langgraph.types import Command
 
 from ._private import RESUME, set_writer, writer_in
 
@@ -35,7 +36,23 @@ def with_writes(result: Any, writes: Writes) -> Any:
 
 def replay(stored: Any, config: RunnableConfig) -> Any:
     """Gives a node the writes of a stored result, and returns that result."""
-    if not (isinstance(stored, dict) and _WRITES in stored):
-        return stored
-    writer_in(config)([(channel, value) for channel, value in stored[_WRITES]])
-    return stored["result"]
+    result, writes = _split(stored)
+    writer_in(config)(writes)
+    return result
+
+
+def writes_in(stored: Any) -> Writes:
+    """Returns all that a stored result writes to its graph."""
+    result, writes = _split(stored)
+    for part in result if isinstance(result, list) else [result]:
+        if not isinstance(part, Command):
+            writes.append(("messages", part))
+        elif part.graph is None and isinstance(part.update, dict):
+            writes += part.update.items()
+    return writes
+
+
+def _split(stored: Any) -> tuple[Any, Writes]:
+    if isinstance(stored, dict) and _WRITES in stored:
+        return stored["result"], [(channel, value) for channel, value in stored[_WRITES]]
+    return stored, []

@@ -26,6 +26,7 @@ from .._run import Run
 from .._runtime._calling import uninterrupted
 from .._times import timeout_of
 from .._warnings import warn_once
+from ._abandoned import keep_writes
 from ._answers import Answers, consent_in
 from ._asides import Asides, is_aside
 from ._channels import goes_by_ids, stores_its_value
@@ -318,6 +319,8 @@ class _Invocation:
                 lacking -= await covered_by_copy(self._saver) if newest else set()
             else:
                 owed = await self._shown(owed)
+                finished = {result.tool_call_id for result in owed if result.status != "error"}
+                await keep_writes(self._saver, self._graph.channels, finished)
             if input is None:
                 untold = [one for one in conversation if one["id"] in lacking]
                 input, messages = {}, from_conversation(untold, conversation)

@@ -10,6 +10,7 @@ from typing import Any
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
 from langchain_core.runnables import RunnableConfig
+from langgraph.channels import LastValue
 from langgraph.checkpoint.base import CheckpointMetadata
 from langgraph.checkpoint.serde import types as stored_types
 from langgraph.prebuilt import ToolNode
@@ -32,6 +33,7 @@ _names = LANGGRAPH.require(
     "CONFIG_KEY_SEND",
     "ERROR",
     "INTERRUPT",
+    "NULL_TASK_ID",
     "PREVIOUS",
     "RESUME",
 )
@@ -41,6 +43,10 @@ INTERRUPT: str = _names.INTERRUPT
 RESUME: str = _names.RESUME
 # The channel with the value that an entrypoint has saved.
 PREVIOUS: str = _names.PREVIOUS
+# LangGraph applies the writes of this task before it continues.
+NO_TASK: str = _names.NULL_TASK_ID
+# The checkpoint of a channel without a value.
+MISSING: object = LastValue(object).checkpoint()
 
 LANGGRAPH.require(
     "langgraph._internal._scratchpad",

@@ -40,6 +40,8 @@ class GraphState:
         self.paused_in: dict[tuple[str, str], str] = {}
         """By thread and namespace: the last run in which the graph has raised an interrupt."""
         self.tool_results: dict[str, Stored] = {}
+        self.results_of_step: list[tuple[str, Stored]] = []
+        """The results of the outer graph's tools since its newest checkpoint, each with the namespace of its node."""
         self.tool_answers: dict[str, Stored] = {}
         """For each call that has paused, the answers that its earlier interrupts got."""
         self.tools_in_progress: set[str] = set()
@@ -85,6 +87,8 @@ class GraphState:
         match operation:
             case ["checkpoint", thread, namespace, id, parent_id, body, values]:
                 self.checkpoints[thread, namespace][id] = SavedCheckpoint(parent_id, body, values)
+                if not namespace:
+                    self.results_of_step = []
             case ["writes", thread, namespace, checkpoint_id, task_id, writes]:
                 saved = self.writes[thread, namespace, checkpoint_id]
                 for index, channel, value in writes:
@@ -120,6 +124,8 @@ class GraphState:
             case ["tool_result", call, result]:
                 self.tools_in_progress.discard(call)
                 self.tool_results[call] = result
+                if "|" not in (node := call.rsplit(" ", 3)[0]):
+                    self.results_of_step.append((node, result))
             case ["effects", effects]:
                 self.effects = {**effects}
             case ["settle", call_id]:

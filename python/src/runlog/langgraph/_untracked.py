@@ -14,11 +14,11 @@ from langgraph.types import Send
 
 from .._events import Json
 from ._display import node_namespace
+from ._private import NO_TASK
 from ._store import Store
 
 _COUNTERS = ("run_model_call_count", "run_tool_call_count")
 _SHELL = "shell_session_resources"
-_NO_TASK = str(uuid.UUID(int=0))  # LangGraph applies the writes of this task before it continues
 
 
 class Limits(BaseCallbackHandler):
@@ -52,7 +52,7 @@ class Limits(BaseCallbackHandler):
 
     def writes(self, namespace: str) -> list[PendingWrite]:
         """Returns the writes that restore the counters of an earlier host."""
-        return [(_NO_TASK, name, value) for name, value in self._earlier.get(namespace, {}).items()]
+        return [(NO_TASK, name, value) for name, value in self._earlier.get(namespace, {}).items()]
 
 
 def without_shell(value: Any) -> Any:
