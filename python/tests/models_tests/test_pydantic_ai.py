@@ -85,3 +85,21 @@ async def test_the_example_pays_only_the_approved_call_once(
     results = {item["call_id"]: item["output"] for item in prompt if "output" in item}
     assert results == {"a1": "Paid 30.0 euros, receipt r1", "b1": '{"status":"denied"}'}
     assert [item["content"] for item in prompt if "role" in item] == ["Pay", "I pay.", "Done, 3.", "Again"]
+
+
+@pytest.mark.parametrize("mistake", ["partial", "late"])
+async def test_the_limits_of_the_example_fail_before_a_payment(
+    stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch, mistake: str
+) -> None:
+    monkeypatch.setenv("OPENAI_BASE_URL", providers.model(*TURNS).url)
+    monkeypatch.setenv("OPENAI_API_KEY", KEY)
+    exec(PYDANTIC_AI, example := {"__name__": __name__})
+    example["tool_key"] = lambda: ledger.note("paid")
+
+    await stage.turn(example["agent"], "Pay", "waiting")
+    decisions = [answer(one, {"approved": True})["resume"][0] for one in await stage.interrupts()]
+    if mistake == "late":
+        monkeypatch.setenv("OPENAI_BASE_URL", providers.model({"text": "Hello, {n}."}).url)
+        await stage.turn(example["agent"], "Hello")
+    await stage.turn(example["agent"], {"resume": decisions if mistake == "late" else decisions[:1]}, "failed")
+    assert ledger.entries() == []
