@@ -52,6 +52,8 @@ export class Job {
   messages = [];
   /** The gates at which the host waits. @type {Map<string, Message>} */
   held = new Map();
+  /** The process that has reached each gate. Another one can have claimed the run since then. @type {Map<string, HostProcess>} */
+  #askers = new Map();
   #changes = new EventEmitter().setMaxListeners(0);
   /** @type {(label: string) => Verdict} */
   #verdictOf = () => "hold";
@@ -77,8 +79,11 @@ export class Job {
   receive(message) {
     this.messages.push(message);
     if (message.kind === "began") this.process.send({ id: message.id, word: (message.word = this.#nextWord(message.label)) });
-    if (message.kind === "gate") this.held.set(message.label, message);
-    if (message.kind === "gate") this.#judge(message.label);
+    if (message.kind === "gate") {
+      this.held.set(message.label, message);
+      this.#askers.set(message.label, this.process);
+      this.#judge(message.label);
+    }
     if (message.kind === "stopped" && this.held.get(message.label)?.id === message.id) this.held.delete(message.label);
     this.#changes.emit("message");
   }
@@ -111,7 +116,7 @@ export class Job {
 
   /** @param {string} label of a gate at which the host waits */
   open(label, word = "pass") {
-    this.process.send({ id: this.held.get(label)?.id, word });
+    this.#askers.get(label)?.send({ id: this.held.get(label)?.id, word });
     this.held.delete(label);
   }
 
