@@ -74,3 +74,9 @@ async def test_updates_that_conflict_do_not_fail_the_next_turn(stage: Stage, bui
     await stage.turn(host, status=status)
     state = (await stage.turn(host, "Wait")).result
     assert (sorted(state["items"]), state.get("last")) == (["jam", "tea"], None)
+
+
+async def test_an_update_counts_once_if_the_id_of_its_call_has_a_space(stage: Stage) -> None:
+    host = runs(in_own_nodes(shopping("tea").model_copy(update={"call_id": "call 1"})))
+    await stage.turn(host, status="waiting")
+    assert (await stage.turn(host, "Wait")).result["items"] == ["tea"]

@@ -47,7 +47,7 @@ def _finished(saver: Saver, saved: CheckpointTuple) -> Iterator[Writes]:
     ended = {task_id: writes for task_id, writes in tasks.items() if results_in(writes)}
     yield from ended.values()
     for node, stored in saver.store.state.results_of_step:
-        if node.rpartition(":")[2] not in ended:
+        if not any(task_id in node for task_id in ended):
             yield writes_in(saver.load(stored))
 
 
