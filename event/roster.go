@@ -47,8 +47,10 @@ const (
 	// An interrupt that an edit has cancelled does not open again.
 	// It also adds the kind 210, a [CompressedAppend].
 	LevelConversations Level = 14
+	// LevelIdleRuns lets runs that have done nothing block less. It adds no kind.
+	LevelIdleRuns Level = 15
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelConversations
+	LevelCurrent = LevelIdleRuns
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.

@@ -14,7 +14,7 @@ export const changesLevel = 12;
 /** The level of a cluster that has questions with `expects`, and the options of a deletion. */
 export const lifetimesLevel = 13;
 /** The level of the nodes that this package was released with. */
-export const packageLevel = 14;
+export const packageLevel = 15;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */
 const graceMs = 3000;
 

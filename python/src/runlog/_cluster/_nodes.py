@@ -23,7 +23,7 @@ from ._foreign import json_of, problem_of
 from ._http import Answer, InvalidRequest, NoAnswer, Request, Silence, ThroughProxy, Transport, needs_proxy
 from ._rejections import LookUp, settle
 
-PACKAGE_LEVEL = 14  # of the nodes that this package was released with
+PACKAGE_LEVEL = 15  # of the nodes that this package was released with
 T = TypeVar("T")
 
 logger = logging.getLogger("runlog")
