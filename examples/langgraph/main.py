@@ -22,8 +22,7 @@ async def agent(run: runlog.Run) -> None:
 async def main() -> None:
     """Serves the page and its runs until Ctrl-C. After SIGTERM, running model calls and tools finish first."""
     async with runlog.Client(NODES, lease=3) as log:
-        loop = asyncio.get_running_loop()
-        signal.signal(signal.SIGTERM, lambda *_: asyncio.run_coroutine_threadsafe(log.drain(), loop))
+        log.drain_on(signal.SIGTERM)
         print(serve_page(int(os.environ.get("PORT", "3000")), NODES), flush=True)
         await log.serve(agent, prefix="chat-page:")
 

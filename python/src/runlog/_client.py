@@ -1,5 +1,6 @@
 """The client of a cluster."""
 
+import asyncio
 import dataclasses
 import functools
 import inspect
@@ -34,6 +35,7 @@ from ._holding._leases import Hold
 from ._hosting import Host, Hosting, Outcome
 from ._options import check_names, flag_of, with_checked_methods
 from ._run import Agent, Run, declared
+from ._runtime._signals import handle_in_this_process
 from ._serving import Serving
 from ._session import Session, Settings
 from ._summary import Summarize, summarizing
@@ -375,15 +377,23 @@ class Client:
         return dataclasses.replace(found, diverged=diverged)
 
     async def drain(self, *, within: float = 25.0) -> None:
-        """Hands the runs of `serve` and `record` over to other hosts without cutting off a step. Use it for SIGTERM.
+        """Hands the runs of `serve` and `record` over to other hosts without cutting off a step.
 
         The client takes no more runs. Running steps finish, and no new step begins. After `within`, it releases the
         remaining runs as the end of `async with` does. If the cluster then does not answer, it returns 2 s later, and
         the leases expire. The other methods still work.
         """
-        if not within >= 0:
-            raise ValueError(f"within must be 0 or more seconds, not {within}")
+        _check_drain_time(within)
         await self._session.stop(lambda leases: leases.drain(within))
+
+    def drain_on(self, signal: int, *, within: float = 25.0) -> None:
+        """Replaces the handler of a signal, such as SIGTERM, by `drain`. Call it in the main thread's event loop.
+
+        Forks do not inherit this handler, so `multiprocessing` can still end its workers.
+        """
+        _check_drain_time(within)
+        loop = asyncio.get_running_loop()
+        handle_in_this_process(signal, lambda: asyncio.run_coroutine_threadsafe(self.drain(within=within), loop))
 
     @overload
     async def ask(
@@ -951,3 +961,8 @@ def _retain_ms(retain: float | timedelta | None) -> int | None:
         return -1 if retain == math.inf else milliseconds(seconds_of(retain, "retain"))
     except ValueError as error:
         raise ValueError(f"{error}. To keep a run for ever, use math.inf") from None
+
+
+def _check_drain_time(within: float) -> None:
+    if not within >= 0:
+        raise ValueError(f"within must be 0 or more seconds, not {within}")

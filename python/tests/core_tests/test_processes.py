@@ -1,7 +1,9 @@
 """A client from before a fork, a pickle or a snapshot shares nothing with the other copies."""
 
+import re
 import subprocess
 import sys
+import textwrap
 
 import pytest
 
@@ -62,6 +64,39 @@ if __name__ == "__main__":
     asyncio.run(main())
 """
 
+POOL_HOST = """
+import asyncio, multiprocessing, os, signal, sys, runlog
+
+nodes, message, is_early = sys.argv[1:], {"id": "m1", "role": "user", "content": "Hello"}, False
+os.register_at_fork(after_in_child=lambda: is_early and signal.raise_signal(signal.SIGTERM))
+os.register_at_fork(after_in_child=lambda: signal.alarm(120))  # a failed test leaves no process
+
+def fork(_):
+    global is_early
+    forks = multiprocessing.get_context("fork")
+    with forks.Pool(2) as pool:
+        workers = multiprocessing.active_children()
+        pool.apply_async(signal.sigwait, [[signal.SIGUSR1]])
+        pool.apply(abs, [1])  # so the other worker is busy
+    print("pool", min(worker.exitcode for worker in workers), flush=True)
+    is_early, process = True, forks.Process()  # it gets the signal before the package's hook
+    process.start()
+    process.join()
+    print("early", process.exitcode, flush=True)
+
+async def answer(run):
+    await run.step("fork", fork)
+    await run.step("next", lambda _: print("not drained", flush=True))
+    os.kill(os.getpid(), signal.SIGTERM)
+    await run.inbox("nothing", wait=600)
+
+async def main():
+EXAMPLE
+    print("drained")
+
+asyncio.run(main())
+"""
+
 
 def output_of(stage: Stage, how: str, holder: str = "") -> list[str]:
     stage.cluster.post("/v1/runs", {"runId": f"{stage.thread_id}-feed", "input": {"messages": []}})
@@ -82,3 +117,13 @@ async def test_the_copies_of_a_snapshot_have_their_own_names(stage: Stage) -> No
     assert lines[::2] == ["append False"] * 2
     first, second = (stage.cluster.get(f"/v1/runs/{run_id}") for run_id in lines[1::2])
     assert first["lease"]["holder"] != second["lease"]["holder"]
+
+
+@pytest.mark.short
+async def test_sigterm_drains_the_host_of_the_readme_and_ends_its_forks(stage: Stage) -> None:
+    examples = re.findall(r"```python\n(.*?)```", (REPOSITORY / "python/README.md").read_text(), re.DOTALL)
+    [example] = [re.sub("acme:chat-42|support", stage.thread_id[5:], one) for one in examples if "SIGTERM" in one]
+    program = POOL_HOST.replace("EXAMPLE", textwrap.indent(example, "    "))
+    command, source = [sys.executable, "-c", program, *stage.cluster.urls], REPOSITORY / "python/src"
+    done = subprocess.run(command, cwd=source, stdout=subprocess.PIPE, text=True, timeout=300, check=True)
+    assert done.stdout.splitlines() == ["pool -15", "early -15", "not drained", "drained"]
