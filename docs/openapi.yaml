@@ -884,7 +884,6 @@ paths:
                             threadId: {$ref: "#/components/schemas/Id"}
                             agent: {$ref: "#/components/schemas/Id"}
                             askedAt: {type: integer, format: int64}
-                            toolCall: {type: object, required: [name, arguments], properties: {name: {type: string}, arguments: {type: string}}}
                   nextCursor: {type: string}
         default: {$ref: "#/components/responses/Problem"}
   /v1/search:
@@ -3189,6 +3188,13 @@ components:
         response: {description: The payload of the decision.}
         byRunId: {$ref: "#/components/schemas/Id"}
         answeredBy: {$ref: "#/components/schemas/Creator"}
+        toolCall:
+          type: object
+          required: [name, arguments]
+          properties: {name: {type: string}, arguments: {type: string}}
+          description: >-
+            The call that toolCallId names, as the run that asked has stored it. A host executes this call. A thread has it only while
+            the run that has resolved the interrupt is open.
     RetainMs:
       type: integer
       format: int64
@@ -3300,7 +3306,7 @@ components:
         thread_purged has after, next. epoch_required has currentEpoch. fenced has epoch, currentEpoch. run_ended has
         terminalOffset. offset_conflict has expected, tail. producer_gap has expectedSeq, receivedSeq. producer_fenced
         has producerEpoch, currentProducerEpoch. producer_conflict has seq. too_many_producers has limit. invalid_event
-        has index, reason. run_exists has run. thread_busy has activeRunId. queue_full has limit. not_ready has wait,
+        has index, reason. run_exists has run. thread_busy and run_active have activeRunId. queue_full has limit. not_ready has wait,
         agent, retryOf. not_retryable has reason, step, childRunId. diverged has offset, stored, replayed, field, hint for common mistakes. lease_held has holder,
         expiresInMs if known. interrupt_not_pending has interruptId, interruptStatus, byRunId, toolCallId. Its interruptStatus is replaced
         if a later run has used the id of the call again, or if runlog.askedBy in the metadata of the decision names another run than

@@ -27,6 +27,8 @@ type Interrupt struct {
 	ByRunID     RunID           `json:"byRunId,omitempty"`  // the run that answered; absent while pending
 	// AnsweredBy is the credential that has answered, in a secure cluster.
 	AnsweredBy Creator `json:"answeredBy,omitzero"`
+	// ToolCall is the call as the approver saw it, without any edit. A thread has it while the run that has resolved the interrupt is open.
+	ToolCall *AskedCall `json:"toolCall,omitempty"`
 }
 
 // NeedsKey is a member of an interrupt's metadata. With the value "write", or any other except null, only a credential with write on the thread
@@ -63,7 +65,7 @@ type ListedInterrupt struct {
 	ToolCall *AskedCall `json:"toolCall,omitempty"`
 }
 
-// AskedCall is the tool call that an interrupt names.
+// AskedCall is the tool call that an interrupt names, as the run that asked has stored it.
 type AskedCall struct {
 	Name      string `json:"name"`
 	Arguments string `json:"arguments"`

@@ -35,7 +35,7 @@ func (e *InterruptNotPending) Error() string {
 	}
 	if e.ToolCallID != "" {
 		return fmt.Sprintf("run %s has used the id of the interrupt's tool call again, so the approval could count for another call. "+
-			"Deny or cancel the interrupt, and give each call its own id", e.ByRunID)
+			"If that run is open, cancel it or wait for its end, and decide again. Otherwise deny or cancel the interrupt. Give each call its own id", e.ByRunID)
 	}
 	if e.Status == InterruptReplaced {
 		return fmt.Sprintf("the interrupt with this id now comes from run %s, and not from the run in %s. Read it again", e.ByRunID, AskedByKey)
@@ -43,7 +43,7 @@ func (e *InterruptNotPending) Error() string {
 	if e.ByRunID == "" {
 		return "the interrupt is " + string(e.Status)
 	}
-	return fmt.Sprintf("the interrupt is %s by run %s", e.Status, e.ByRunID)
+	return fmt.Sprintf("the interrupt is %s by run %s. Read the thread again", e.Status, e.ByRunID)
 }
 
 // Is matches any [InterruptNotPending].

@@ -133,7 +133,10 @@ type LeaseHeld struct {
 }
 
 // RunActive: the run is open, and the operation needs an ended run.
-type RunActive struct{}
+type RunActive struct {
+	// ActiveRunID is the open run that prevents a deletion. It can be another run than the one to delete.
+	ActiveRunID RunID `json:"activeRunId,omitempty"`
+}
 
 // StaleVerdict: the run has changed since the lessor decided.
 type StaleVerdict struct{}
@@ -246,8 +249,13 @@ func (*RunExists) Error() string      { return "the run exists in another thread
 func (e *ThreadBusy) Error() string {
 	return fmt.Sprintf("the thread has an open run, %s", e.ActiveRunID)
 }
-func (e *LeaseHeld) Error() string  { return fmt.Sprintf("the lease is held by %s", e.Holder) }
-func (*RunActive) Error() string    { return "the run has not ended" }
+func (e *LeaseHeld) Error() string { return fmt.Sprintf("the lease is held by %s", e.Holder) }
+func (e *RunActive) Error() string {
+	if e.ActiveRunID == "" {
+		return "the run has not ended"
+	}
+	return fmt.Sprintf("run %s has not ended, and prevents the deletion. Cancel that run or wait for its end, and try again", e.ActiveRunID)
+}
 func (*StaleVerdict) Error() string { return "the run moved on since it was judged" }
 
 func (*StaleReview) Error() string {

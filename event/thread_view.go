@@ -25,6 +25,8 @@ type ThreadView struct {
 	// NamedAt has the ids of the interrupts whose calls the transcript at Cursor cannot name, because runs have overlapped. The
 	// transcript up to the given run can.
 	NamedAt map[string]RunID
+	// Resumed has the indexes of the interrupts that an open run has resolved.
+	Resumed []int
 }
 
 // ThreadFilter selects the threads of a list. The zero value selects all.

@@ -80,7 +80,18 @@ func situations(t tb) []situation {
 	askedAgain := slices.Concat(laterTurn, commands{approval, batch(t, "third", inThread("third"), startsCall, asksAboutCall)})
 	secondApproval := event.CreateRun{Run: "second", Thread: "t", Started: approves("q")}
 
+	const halfCall = `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"pay"}`
+	repeatedTurn := commands{batch(t, "dead", inThread("dead"), halfCall), laterTurn[0], approval}
+
 	return []situation{{
+		name:     "the run of a dead server has the call of an approval",
+		commands: repeatedTurn,
+		want:     "waits for host", since: event.LevelIdleRuns, before: event.CodeInterruptNotPending,
+	}, {
+		name:     "that server comes back, and continues the approved call",
+		commands: slices.Concat(repeatedTurn, commands{batch(t, "dead", `{"type":"TOOL_CALL_ARGS","toolCallId":"c","delta":"0"}`)}),
+		want:     event.CodeInvalidEvent,
+	}, {
 		name:     "an id gets a second approval while the first one waits",
 		commands: slices.Concat(askedAgain, commands{secondApproval}),
 		want:     event.CodeInvalidEvent, since: event.LevelConversations, before: "waits for host",

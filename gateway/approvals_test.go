@@ -6,8 +6,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/await"
 )
 
 const (
@@ -59,6 +63,7 @@ func TestApprovalCoversOnlyItsCall(t *testing.T) {
 			"snapshot":           {"", []string{snapshot, turnEnds}, true},
 			"after-cancellation": {`"status":"cancelled"`, []string{largeRefund, turnFails}, true},
 			"same-call":          {"", []string{callOf("c", "refund", `{ "euros": 5 }`), turnEnds}, false},
+			"same-number":        {"", []string{callOf("c", "refund", `{"euros":5.00}`), turnEnds}, false},
 			"other-id":           {"", []string{callOf("d", "refund", `{"euros":900}`), askAbout("p", "d")}, false},
 			"edited":             {approved, []string{largeRefund, turnFails}, false},
 			"after-the-approval": {approved, []string{callAnswers, largeRefund, turnFails}, false},
@@ -317,4 +322,47 @@ func TestSnapshotCannotReplaceACallThatIsAskedAgain(t *testing.T) {
 	h.must(200, "POST", "/v1/runs/third/events", askRefund("t", ""))
 	h.must(422, "POST", "/v1/runs/second/events", refundSnapshot("c", 900))
 	h.must(200, "POST", "/v1/runs/second/events", refundSnapshot("c", 5))
+}
+
+func TestHostGetsTheCallThatWasShown(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(200, "POST", "/v1/runs/before/events", turnIn("t", "", largeRefund, callAnswers, turnEnds))
+	h.must(200, "POST", "/v1/runs/asker/events", askRefund("t", ""))
+	h.must(200, "POST", "/v1/runs/edit/events", turnIn("t", approved, largeRefund, turnFails))
+	const shown = `{"name":"refund","arguments":"{\"euros\":5}"}`
+	h.has(h.get("/v1/interrupts"), "interrupts.0.toolCall", shown)
+	h.must(200, "POST", "/v1/runs/answer/events", turnIn("t", approved))
+	for _, query := range []string{"messages=false", "head=asker"} {
+		h.has(h.get("/v1/threads/t?"+query), "interrupts.0.toolCall", shown)
+	}
+	h.has(h.problem(409, "run_active", "DELETE", "/v1/runs/edit", ""), "activeRunId", `"answer"`)
+	h.must(200, "POST", "/v1/runs/answer/events", turnEnds)
+	h.has(h.get("/v1/threads/t"), "interrupts.0.toolCall", "")
+}
+
+func TestIdleRunDoesNotBlockAnApproval(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for _, thread := range []string{"idle", "busy"} {
+		h.must(200, "POST", "/v1/runs/"+thread+"/events", turnIn(thread, "", largeRefund))
+		h.must(200, "POST", "/v1/runs/"+thread+"-asker/events", askRefund(thread, ""))
+		began := gjson.GetBytes(h.get("/v1/runs/"+thread+"-asker").body, "startedAt").Int()
+		await.Until(t, "a patch is newer than the run that asked", func() bool {
+			patched := h.must(200, "PATCH", "/v1/runs/"+thread, fmt.Sprintf(`{"metadata":{"at":"%d"}}`, time.Now().UnixNano()))
+			return gjson.GetBytes(patched.body, "updatedAt").Int() > began
+		})
+	}
+	h.must(200, "POST", "/v1/runs/busy/events", callAnswers)
+	h.has(h.problem(409, "interrupt_not_pending", "POST", "/v1/runs", answerIn("busy", approved)), "byRunId", `"busy"`)
+	h.must(200, "POST", "/v1/runs/busy/events", turnFails)
+	h.must(201, "POST", "/v1/runs", answerIn("busy", approved))
+
+	h.must(201, "POST", "/v1/runs", answerIn("idle", approved))
+	h.must(422, "POST", "/v1/runs/idle/events", largeRefund)
+	h.must(200, "POST", "/v1/runs/idle/events", callAnswers)
+	h.has(h.get("/v1/threads/idle"), "interrupts.0.toolCall.arguments", `"{\"euros\":5}"`)
+	for _, path := range []string{"/v1/runs/idle-asker", "/v1/runs/idle"} {
+		h.has(h.problem(409, "run_active", "DELETE", path, ""), "activeRunId", `"idle"`)
+	}
 }

@@ -1,12 +1,6 @@
 package projection
 
-import (
-	"bytes"
-	"encoding/json"
-	"reflect"
-
-	"github.com/runlog/runlog/event/scan"
-)
+import "github.com/runlog/runlog/event/scan"
 
 // CallWatch notices when another call takes the place of one that waits for an approval.
 type CallWatch struct {
@@ -48,20 +42,4 @@ func (w *CallWatch) countTwins() (twins int) {
 		}
 	}
 	return twins
-}
-
-// sameCall ignores spaces, escapes and the order of fields, because frameworks encode arguments again.
-func sameCall(a, b Call) bool {
-	return a.Name == b.Name && (a.Arguments == b.Arguments || reflect.DeepEqual(decodedArguments(a), decodedArguments(b)))
-}
-
-// decodedArguments keeps the digits of numbers, so that two long account numbers differ. It returns bytes if the text is no JSON.
-func decodedArguments(c Call) (value any) {
-	text := []byte(c.Arguments)
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	if !json.Valid(text) || decoder.Decode(&value) != nil {
-		return text
-	}
-	return value
 }

@@ -154,7 +154,7 @@ func (x *execution) explain(step string, ofAgent error) (string, error) {
 	if errors.Is(why, ErrDiverged) {
 		return why.Error(), nil
 	}
-	if _, err := readConversation(x.host, x.handle.Client(), x.handle.Run(), nil, nil); err != nil {
+	if _, err := readConversation(x.host, x.handle.Client(), x.handle.Run(), nil, nil); err != nil && !errors.Is(err, ErrInterruptOutdated) {
 		return "", err // the agent may have failed in History
 	}
 	if why == errTooSlow {

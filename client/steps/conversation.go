@@ -19,7 +19,8 @@ type Conversation struct {
 	// Messages are those of the run's branch, up to the user's message. They have no answers that the user has
 	// replaced, and nothing that a host of this run has written.
 	Messages []client.Message
-	// Interrupts are the questions of the earlier runs of the branch, with their answers.
+	// Interrupts are the questions of the earlier runs of the branch, with their answers. Those that this run has resolved have
+	// ToolCall. Take the arguments of an approved call from there, because later runs can change Messages.
 	Interrupts []event.Interrupt
 	// Input is the RunAgentInput with which the run was created. It is nil if there was none.
 	Input json.RawMessage
@@ -36,6 +37,8 @@ type Conversation struct {
 //
 // If the run with an approval fails, is cancelled or is lost, the user is asked again. If the tool has finished in that
 // run, Messages has its result, whatever the new answer is. So run or deny only the calls that have no result.
+//
+// If the run approves a call of another branch, the error is [ErrInterruptOutdated].
 func History(ctx context.Context) (c Conversation, err error) {
 	s, err := scopeOf(ctx)
 	if err != nil {
@@ -114,7 +117,10 @@ func readConversation(ctx context.Context, c *client.Client, run event.Run, clai
 		return Conversation{}, err
 	}
 	input, err := readInput(ctx, c, firstRun(run))
-	asked := slices.DeleteFunc(thread.Interrupts, func(i event.Interrupt) bool { return !slices.Contains(branch.RunIDs, i.RunID) })
+	if err != nil {
+		return Conversation{}, err
+	}
+	asked, err := interruptsOfBranch(ctx, c, thread.Interrupts, branch.RunIDs, input)
 	return Conversation{Messages: branch.Messages, Interrupts: asked, Input: input}, err
 }
 

@@ -247,6 +247,9 @@ func (x *execution) fail(e event.RunError, why error, notes []note) error {
 	x.awaitFunctionsBefore(x.writer.ctx, event.StatusFailed)
 	f := failureOf(why)
 	e.Message = cmp.Or(f.refusal(), e.Message)
+	if f.outdated != "" {
+		e.Code, e.Message = "interrupt_outdated", f.outdated.Error()
+	}
 	err := x.writer.append(f.ofAgent().event(), errorEvent(e, x.journal.tokens.total(notes)))
 	if isRejected(err) {
 		err = x.writer.append(errorEvent(e, nil))

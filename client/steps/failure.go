@@ -31,6 +31,8 @@ type failure struct {
 	own   cause
 	inner *Error   // the first failed step in the tree of err, or nil
 	by    []string // the names of all of them
+
+	outdated outdatedInterrupt // empty unless the error wraps one
 }
 
 // failureOf reads an error. The methods of an error are user code, too. A nil pointer in an error is a common mistake.
@@ -39,6 +41,9 @@ func failureOf(err error) (f failure) {
 		tree := treeOf(err)
 		f = failure{err: err, text: validText(fmt.Sprintf("%.*s", maxErrorChars, err.Error())), stack: stackOf(tree), own: causeOf(tree)}
 		for _, e := range tree {
+			if id, ok := e.(outdatedInterrupt); ok {
+				f.outdated = id
+			}
 			if failed, ok := e.(*Error); ok && len(f.by) < maxBy && !slices.Contains(f.by, failed.Step) {
 				if f.by = append(f.by, failed.Step); f.inner == nil {
 					f.inner = failed

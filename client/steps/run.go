@@ -53,7 +53,7 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 //   - nil: it has finished, or it waits for the answer to an [Interrupt].
 //   - the agent's error: it has failed with the code agent_failed. Only writers get the text of the error; see
 //     [client.Client.Steps]. A panic or a runtime.Goexit in the agent's goroutine counts as an error.
-//   - [ErrTooManyTakeovers], [client.ErrCallInDoubt], or [ErrDiverged] without ErrReleased: it has failed.
+//   - [ErrTooManyTakeovers], [ErrInterruptOutdated], [client.ErrCallInDoubt], or [ErrDiverged] without ErrReleased: it has failed.
 //   - [client.ErrCancelRequested]: somebody has cancelled it.
 //   - [client.ErrRunTimeout]: it has failed, because its time was over. The agent's context ends as after a cancel.
 //   - [event.ErrFenced]: another host has it.

@@ -1,8 +1,6 @@
 package stored
 
 import (
-	"slices"
-
 	"github.com/runlog/runlog/event"
 )
 
@@ -78,8 +76,19 @@ func (h *Head) Failed() bool {
 }
 
 // MayContinue reports whether an open retry can need the steps of an ended run.
-func (o *OpenRuns) MayContinue(r *Run) bool {
-	return r.Failed() && slices.ContainsFunc(o.InThread(r.Thread), func(open *OpenRun) bool { return open.Retry && open.Ordinal > r.Ordinal })
+func (o *OpenRuns) MayContinue(r *Run) bool { return o.RetryAfter(r) != nil }
+
+// RetryAfter returns the oldest open retry that can need the steps of an ended run, or nil.
+func (o *OpenRuns) RetryAfter(r *Run) *OpenRun {
+	if !r.Failed() {
+		return nil
+	}
+	for _, open := range o.InThread(r.Thread) {
+		if open.Retry && open.Ordinal > r.Ordinal {
+			return open
+		}
+	}
+	return nil
 }
 
 func (h *Head) showOrigin(v *event.Run) {

@@ -63,7 +63,7 @@ func (d deletion) run(c *gin.Context) error {
 	} else if !known {
 		return raftlog.ErrUpgrading
 	}
-	deleted := false
+	deleted, active := false, event.ErrRunActive
 	for round := range maxRounds {
 		f, err := d.find(ctx)
 		switch {
@@ -83,14 +83,14 @@ func (d deletion) run(c *gin.Context) error {
 		if err != nil && !errors.Is(err, event.ErrRunActive) {
 			return err
 		}
-		deleted = len(f.open) == 0 && err == nil
+		deleted, active = len(f.open) == 0 && err == nil, f.stillActive()
 		if round > 0 && !deleted {
 			if err := sleep.For(ctx, roundPause); err != nil {
 				return err
 			}
 		}
 	}
-	return &event.RunActive{}
+	return active
 }
 
 // find returns what is left to delete.
@@ -124,9 +124,19 @@ func (d deletion) check(ctx context.Context, f *family) error {
 		}
 	}
 	if len(f.open) > 0 && !d.cancel {
-		return &event.RunActive{}
+		return f.stillActive()
 	}
 	return nil
+}
+
+// stillActive returns the error that names the first open run.
+func (f *family) stillActive() error {
+	for _, thread := range slices.Concat(f.generations...) {
+		if open := f.open[thread]; len(open) > 0 {
+			return &event.RunActive{ActiveRunID: open[0].RunID}
+		}
+	}
+	return event.ErrRunActive
 }
 
 // cancelRuns ends the open runs. Deferred children that no host has got come first, because the end of their caller would start

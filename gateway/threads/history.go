@@ -46,10 +46,12 @@ func (r history) read(ctx context.Context, id event.ThreadID, q event.ThreadQuer
 		if t.ThreadView, err = r.threads.Thread(ctx, id, q); err != nil {
 			return t, err
 		}
-		same := true
-		if q.Head != "" {
+		same, calls := true, askedCalls{runs: r.runs}
+		switch err = calls.addTo(ctx, &t.ThreadView); {
+		case err != nil:
+		case q.Head != "":
 			same, err = r.foldChain(ctx, &t, q.Head)
-		} else {
+		default:
 			err = r.foldThread(ctx, &t)
 		}
 		if same && err == nil || err != nil && !movedOn(err) {

@@ -6,14 +6,12 @@ import (
 	"net/http"
 
 	"github.com/gin-gonic/gin"
-	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/rawjson"
-	"github.com/runlog/runlog/projection"
 )
 
 // maxInterruptBytes is the size of questions, answers and arguments after which a page ends.
@@ -65,6 +63,7 @@ func interruptFilter(who *access.Caller, q *event.InterruptQuery) (shown func(th
 func (api *API) interruptPage(ctx context.Context, q event.InterruptQuery, shown func(event.ThreadID) bool) (event.InterruptPage, error) {
 	page, size := event.InterruptPage{Interrupts: []event.ListedInterrupt{}}, 0
 	found, cursors, err := api.Threads.Interrupts(ctx, q, shown)
+	calls := askedCalls{runs: api.Runs}
 	for i, v := range found {
 		if err != nil {
 			break
@@ -73,31 +72,10 @@ func (api *API) interruptPage(ctx context.Context, q event.InterruptQuery, shown
 			page.NextCursor = cursors[i-1]
 			break
 		}
-		if v.ToolCall, err = api.askedCall(ctx, &v.Interrupt); v.ToolCall != nil {
+		if v.ToolCall, err = calls.of(ctx, &v.Interrupt); v.ToolCall != nil {
 			size += len(v.ToolCall.Arguments)
 		}
 		page.Interrupts, size = append(page.Interrupts, v), size+len(v.Interrupt.Interrupt)+len(v.Response)
 	}
 	return page, err
-}
-
-// askedCall returns the call that an interrupt names, or nil. Usually the run that asks has made it.
-func (api *API) askedCall(ctx context.Context, i *event.Interrupt) (*event.AskedCall, error) {
-	id := gjson.GetBytes(i.Interrupt, "toolCallId").Str
-	if id == "" {
-		return nil, nil
-	}
-	for _, scope := range []event.Scope{event.ScopeRun, event.ScopeBranch} {
-		transcript, _, err := api.Runs.Fold(ctx, i.RunID, projection.KindTranscript, nil, scope)
-		if errors.Is(err, event.ErrRunDeleted) {
-			break
-		}
-		if err != nil {
-			return nil, err
-		}
-		if call := projection.CallOfEvent(transcript, id); call.Known {
-			return &event.AskedCall{Name: call.Name, Arguments: call.Arguments}, nil
-		}
-	}
-	return nil, nil
 }

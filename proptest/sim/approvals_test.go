@@ -41,6 +41,7 @@ func situationsOfApprovals() (all []situation) {
 		"an open turn meets an approval":       "needs another id",
 		"a snapshot meets an approval":         "may not change its call",
 		"an edit is stopped":                   "is stopped",
+		"a dead server comes back":             "comes back",
 	} {
 		all = append(all, situation{name, func(h *history) bool {
 			return slices.ContainsFunc(h.lines, func(l line) bool { return strings.Contains(l.text, text) })
@@ -65,6 +66,7 @@ func (s *simulation) runRefunds() {
 		s.act(func() { s.requestRefunds(thread) })
 		s.act(func() { s.approveRefunds(thread) })
 	}
+	s.act(func() { s.approveBehindDeadRun("chat4") })
 	s.disturbUntilUsersAreDone()
 }
 
@@ -109,9 +111,7 @@ func (s *simulation) approveRefunds(thread event.ThreadID) {
 		case "edit":
 			replaced = s.editAndStop(i)
 		}
-		err := s.sendRefundInput(d, thread, refundInput{InterruptID: i.InterruptID, Seen: i.ToolCall.Arguments, Resume: []map[string]any{{
-			"interruptId": i.InterruptID, "status": "resolved", "payload": true, "metadata": map[string]any{event.AskedByKey: i.RunID},
-		}}})
+		err := s.sendRefundInput(d, thread, approvalOf(i.InterruptID, i.RunID, i.ToolCall.Arguments))
 		s.note(thread, fmt.Sprintf("staff approve %s of %s interrupt: %s", i.ToolCall.Arguments, age, verdict(err)), nil)
 		s.expect(thread, err, event.ErrInterruptNotPending, event.ErrInvalidEvent)
 		if replaced && err == nil {
@@ -143,7 +143,20 @@ func (s *simulation) rewriteCall(d dice, i event.ListedInterrupt) {
 		`{"id":%q,"type":"function","function":{"name":"refund","arguments":"{\"euros\":900}"}}]}]}`
 	var asked steps.Question
 	s.expect(i.ThreadID, json.Unmarshal(i.Interrupt.Interrupt, &asked))
-	run := event.RunID(fmt.Sprint("rewrite", s.words.Add(1)))
+	run, write := s.beginPlainRun(i.ThreadID, "rewrite")
+	delay := pick(d, 0, d.upTo(10*time.Millisecond))
+	s.act(func() {
+		s.rest(delay)
+		err := write(fmt.Sprintf(snapshot, asked.ToolCallID))
+		s.note(i.ThreadID, fmt.Sprintf("%s changes %s: %s", run, asked.ToolCallID, verdict(err)), nil)
+		s.expect(i.ThreadID, err, event.ErrInvalidEvent)
+		s.expect(i.ThreadID, write(`{"type":"RUN_FINISHED"}`))
+	})
+}
+
+// beginPlainRun creates a run that no host serves, and returns a function that appends an event to it.
+func (s *simulation) beginPlainRun(thread event.ThreadID, name string) (event.RunID, func(raw string) error) {
+	run := event.RunID(fmt.Sprint(name, s.words.Add(1)))
 	var seq uint64
 	write := func(raw string) error {
 		_, err := s.client.Append(s.ctx, event.Batch{
@@ -154,16 +167,35 @@ func (s *simulation) rewriteCall(d dice, i event.ListedInterrupt) {
 		}
 		return err
 	}
-	_, err := s.client.CreateRun(s.ctx, client.NewRun{RunID: run, ThreadID: i.ThreadID, Agent: "unserved", KeepWaiting: true})
-	s.expect(i.ThreadID, err)
-	delay := pick(d, 0, d.upTo(10*time.Millisecond))
-	s.act(func() {
-		s.rest(delay)
-		err := write(fmt.Sprintf(snapshot, asked.ToolCallID))
-		s.note(i.ThreadID, fmt.Sprintf("%s changes %s: %s", run, asked.ToolCallID, verdict(err)), nil)
-		s.expect(i.ThreadID, err, event.ErrInvalidEvent)
-		s.expect(i.ThreadID, write(`{"type":"RUN_FINISHED"}`))
-	})
+	_, err := s.client.CreateRun(s.ctx, client.NewRun{RunID: run, ThreadID: thread, Agent: "unserved", KeepWaiting: true})
+	s.expect(thread, err)
+	return run, write
+}
+
+// approveBehindDeadRun lets a server die inside a call, and repeats its turn. The server comes back after the approval.
+func (s *simulation) approveBehindDeadRun(thread event.ThreadID) {
+	d := roll(s.seed, "dead server", thread)
+	s.rest(d.upTo(stormTime / 2))
+	dead, write := s.beginPlainRun(thread, "dead")
+	s.expect(thread, write(`{"type":"TOOL_CALL_START","toolCallId":"call","toolCallName":"refund"}`))
+	_, err := s.client.Append(s.ctx, event.Batch{Run: "repeated", Producer: &event.Producer{ID: "writer"}, Events: []event.Event{
+		{Raw: fmt.Appendf(nil, `{"type":"RUN_STARTED","threadId":%q}`, thread)},
+		{Raw: []byte(`{"type":"TOOL_CALL_CHUNK","toolCallId":"call","toolCallName":"refund","delta":"10"}`)},
+		{Raw: []byte(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"ok","reason":"r","toolCallId":"call"}]}}`)},
+	}})
+	s.expect(thread, err)
+	s.expect(thread, s.sendRefundInput(d, thread, approvalOf("ok", "repeated", "10")))
+	s.rest(d.upTo(10 * time.Millisecond))
+	err = write(`{"type":"TOOL_CALL_ARGS","toolCallId":"call","delta":"900"}`)
+	s.note(thread, fmt.Sprintf("%s comes back: %s", dead, verdict(err)), nil)
+	s.expect(thread, err, event.ErrInvalidEvent)
+	s.expect(thread, write(`{"type":"RUN_ERROR","message":"lost"}`))
+}
+
+func approvalOf(interrupt string, asker event.RunID, seen string) refundInput {
+	return refundInput{InterruptID: interrupt, Seen: seen, Resume: []map[string]any{{
+		"interruptId": interrupt, "status": "resolved", "payload": true, "metadata": map[string]any{event.AskedByKey: asker},
+	}}}
 }
 
 // sendRefundInput creates a run, which must end.
@@ -232,8 +264,8 @@ func (s *simulation) payRefund(ctx context.Context, r event.Run, in refundInput,
 	}
 	_, err := steps.Tool(ctx, asked.ToolCallID, func(context.Context, *steps.Step) (string, error) {
 		s.note(r.ThreadID, fmt.Sprintf("%s pays %s", r.RunID, due), func(moment) {
-			if due != in.Seen {
-				s.breaks(lawOfApprovals, r.ThreadID, "%s pays %s, but staff saw %s", r.RunID, due, in.Seen)
+			if given := interrupts[at].ToolCall; due != in.Seen || given == nil || given.Arguments != in.Seen {
+				s.breaks(lawOfApprovals, r.ThreadID, "%s pays %s and is given %v, but staff saw %s", r.RunID, due, given, in.Seen)
 			}
 		})
 		return "paid", nil

@@ -138,12 +138,12 @@ func listedInterrupt(ctx context.Context, s *state.State, asker *stored.Run, i *
 	return v, nil
 }
 
-// viewInterrupts returns the interrupts that the runs of the chain asked, in the order in which they were asked. If
-// chain is nil, it returns all. It also returns [event.ThreadView.NamedAt].
-func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.StreamID]bool) ([]event.Interrupt, map[string]event.RunID, error) {
+// viewInterrupts adds the interrupts that the runs of the chain asked, in the order in which they were asked. If
+// chain is nil, it adds all.
+func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.StreamID]bool, v *event.ThreadView) error {
 	all, err := t.AllInterrupts()
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	list := make([]*stored.Interrupt, 0, len(all))
 	for _, i := range all {
@@ -154,13 +154,22 @@ func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.Stre
 	slices.SortFunc(list, func(a, b *stored.Interrupt) int {
 		return cmp.Or(slices.Compare(a.AskedBy[:], b.AskedBy[:]), cmp.Compare(a.Index, b.Index))
 	})
-	views := make([]event.Interrupt, len(list))
+	v.Interrupts, v.NamedAt = make([]event.Interrupt, len(list)), namedAt(list, t.open)
 	for n, i := range list {
-		if err := t.viewInterrupt(ctx, i, &views[n]); err != nil {
-			return nil, nil, err
+		if err := t.viewInterrupt(ctx, i, &v.Interrupts[n]); err != nil {
+			return err
+		}
+		if isResumed(i, t.open) {
+			v.Resumed = append(v.Resumed, n)
 		}
 	}
-	return views, namedAt(list, t.open), nil
+	return nil
+}
+
+// isResumed reports whether one of the runs has resolved an interrupt. A retry can repeat an answer that has stayed.
+func isResumed(i *stored.Interrupt, open []*stored.OpenRun) bool {
+	return i.Status == event.InterruptResolved &&
+		slices.ContainsFunc(open, func(o *stored.OpenRun) bool { return o.SID == i.Answered || o.Retry && i.Stays })
 }
 
 // namedAt returns [event.ThreadView.NamedAt] for interrupts in the order of their runs. A transcript ends in the first open run,

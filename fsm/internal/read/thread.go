@@ -111,7 +111,7 @@ func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q eve
 	if v.Runs, err = t.viewRuns(ctx, page.runs); err != nil {
 		return v, err
 	}
-	v.Interrupts, v.NamedAt, err = t.viewInterrupts(ctx, chain)
+	err = t.viewInterrupts(ctx, chain, &v)
 	return v, err
 }
 

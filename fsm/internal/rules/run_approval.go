@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -26,15 +27,18 @@ func checkApprovals(tx *transaction, r *stored.Run, events []event.Event) (event
 		}
 	}
 	for n := range events {
-		if e := &events[n]; startsCall(e) || e.Header.Dialogue != nil || event.ListsMessages(e) {
+		if e := &events[n]; writesCall(tx, e) || e.Header.Dialogue != nil || event.ListsMessages(e) {
 			return checkAnswersBehind(tx, r, events)
 		}
 	}
 	return nil, nil
 }
 
-func startsCall(e *event.Event) bool {
-	return e.Header.Type == event.TypeToolCallStart || e.Header.Type == event.TypeToolCallChunk
+// writesCall reports whether an event can change a call. Below [event.LevelIdleRuns], no approval gets behind a run that has begun
+// its call, so only the start counts.
+func writesCall(tx *transaction, e *event.Event) bool {
+	t := e.Header.Type
+	return t == event.TypeToolCallStart || t == event.TypeToolCallChunk || t == event.TypeToolCallArgs && tx.level >= event.LevelIdleRuns
 }
 
 // countCallLists makes the reviews of answers outdated if events list calls.
@@ -100,10 +104,10 @@ func checkReview(tx *transaction, r *stored.Run, index int, started *event.Event
 			if !createdBefore(other.SID, r.SID) || other.Queued() || hasApproval(all, other.SID, i.Call) {
 				continue
 			}
-			switch has, err := hasCall(tx, other.SID, i.Call); {
+			switch blocks, err := blocksApproval(tx, other.SID, i); {
 			case err != nil:
 				return nil, err
-			case has:
+			case blocks:
 				return &event.InterruptNotPending{InterruptID: i.ID, Status: event.InterruptReplaced, ByRunID: other.ID, ToolCallID: i.Call}, nil
 			}
 		}
@@ -139,10 +143,10 @@ func checkAnswersBehind(tx *transaction, r *stored.Run, events []event.Event) (e
 		}
 		mayRepeat := hasApproval(all, r.SID, i.Call)
 		for n := range events {
-			if mayRepeat && startsCall(&events[n]) {
+			if mayRepeat && writesCall(tx, &events[n]) {
 				continue
 			}
-			if displaces(r, &events[n], i) {
+			if displaces(tx, r, &events[n], i) {
 				const reason = "another open run has the answer to interrupt %q, so a new call or interrupt needs another id"
 				return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, i.ID)}, nil
 			}
@@ -165,10 +169,10 @@ func approvedBy(all threadInterrupts, runs []*stored.OpenRun) (approved threadIn
 	return approved
 }
 
-// displaces reports whether an event of r starts the call of an interrupt again, or asks something else with its id. A run that
+// displaces reports whether an event of r writes the call of an interrupt again, or asks something else with its id. A run that
 // has answers to some interrupts may repeat the others.
-func displaces(r *stored.Run, e *event.Event, i *stored.Interrupt) bool {
-	if startsCall(e) {
+func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interrupt) bool {
+	if writesCall(tx, e) {
 		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID)
 	}
 	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Asked, i.ID) {
@@ -192,8 +196,9 @@ func hasApproval(all threadInterrupts, run stored.StreamID, call string) bool {
 	return false
 }
 
-// hasCall reports whether an open run has started a call with this id, or has given it a result.
-func hasCall(tx *transaction, run stored.StreamID, call string) (bool, error) {
+// blocksApproval reports whether an open run has started the call of an interrupt, or has given it a result. A run that has written
+// nothing since the asking run began does not count. Usually its server has died, and the asking run has repeated its turn.
+func blocksApproval(tx *transaction, run stored.StreamID, i *stored.Interrupt) (bool, error) {
 	r, err := tx.state.RunOf(run)
 	if err != nil {
 		return false, err
@@ -203,7 +208,26 @@ func hasCall(tx *transaction, run stored.StreamID, call string) (bool, error) {
 		return false, err
 	}
 	walk := event.NewWalk(r.Progress(), event.Rules{Used: used.Has})
-	return slices.ContainsFunc(event.SpellingsOfCall(call), walk.HasCall), nil
+	if has := slices.ContainsFunc(event.SpellingsOfCall(i.Call), walk.HasCall); !has || tx.level < event.LevelIdleRuns {
+		return has, nil
+	}
+	return hasWrittenSince(tx, r, i.AskedBy)
+}
+
+// hasWrittenSince reports whether an open run with events has got one after another run began. The time in its head does not tell,
+// because a lease or a patch changes that, too.
+func hasWrittenSince(tx *transaction, r *stored.Run, other stored.StreamID) (bool, error) {
+	if createdBefore(other, r.SID) {
+		return true, nil
+	}
+	began, err := tx.state.RunOf(other)
+	if err != nil {
+		return false, err
+	}
+	read := tx.state.OpenRun(r)
+	defer read.Close()
+	last, err := read.Record(context.Background(), r.Tail-1)
+	return last.Time > began.StartedAt, err
 }
 
 // carryOver gives an interrupt what must outlast the one that it replaces.

@@ -152,22 +152,25 @@ func deleteRun(tx *transaction, c *event.DeleteRun) (event.Result, error) {
 	switch {
 	case refusal != nil || err != nil:
 		return event.Result{Refusal: refusal}, err
-	case !r.Ended(), tx.state.OpenRuns.MayContinue(r):
-		return refuse(&event.RunActive{}), nil
+	case !r.Ended():
+		return refuse(&event.RunActive{ActiveRunID: r.ID}), nil
+	}
+	if retry := tx.state.OpenRuns.RetryAfter(r); retry != nil {
+		return refuse(&event.RunActive{ActiveRunID: retry.ID}), nil
 	}
 	switch protects, err := state.ProtectsApproval(tx.state, r, tx.state.InterruptsOf); {
 	case err != nil:
 		return event.Result{}, err
-	case protects:
-		return refuse(&event.RunActive{}), nil
+	case protects: // the approval waits behind the oldest open run
+		return refuse(&event.RunActive{ActiveRunID: tx.state.OpenRuns.InThread(r.Thread)[0].ID}), nil
 	}
 	return dropEvidence(tx, r, false)
 }
 
 // deleteThread deletes all runs of a thread in the same way as deleteRun.
 func deleteThread(tx *transaction, c *event.DeleteThread) (event.Result, error) {
-	if _, busy := tx.state.OpenRuns.Newest(c.Thread); busy {
-		return refuse(&event.RunActive{}), nil
+	if open, busy := tx.state.OpenRuns.Newest(c.Thread); busy {
+		return refuse(&event.RunActive{ActiveRunID: open}), nil
 	}
 	t, err := tx.state.FindThread(c.Thread)
 	if err != nil {

@@ -58,8 +58,8 @@ func dropEvidence(tx *transaction, r *stored.Run, purged bool) (event.Result, er
 	if err != nil {
 		return event.Result{}, err
 	}
-	if atWork {
-		return refuse(&event.RunActive{}), nil
+	if atWork != "" {
+		return refuse(&event.RunActive{ActiveRunID: atWork}), nil
 	}
 	if len(questions) > 0 {
 		if err := cancelUnprovable(tx, r.Thread, questions); err != nil {

@@ -186,21 +186,24 @@ func (n needs) byQuestion(r *stored.Run, own bool) (bool, error) {
 	return false, err
 }
 
-// QuestionsThatNeed returns the questions whose answers could repeat an effect without the run. atWork says that an open
-// run has answered one of them. Only the FSM goroutine can call it.
-func QuestionsThatNeed(s *State, r *stored.Run) (questions []*stored.Interrupt, atWork bool, err error) {
+// QuestionsThatNeed returns the questions whose answers could repeat an effect without the run. atWork is an open
+// run that has answered one of them, or empty. Only the FSM goroutine can call it.
+func QuestionsThatNeed(s *State, r *stored.Run) (questions []*stored.Interrupt, atWork event.RunID, err error) {
 	n := needs{state: s, interrupts: s.InterruptsOf}
 	all, err := n.concerning(r)
 	for _, i := range all {
 		needed, err := n.isEvidence(r, i)
 		if err != nil {
-			return nil, false, err
+			return nil, "", err
 		}
 		if needed {
 			questions = append(questions, i)
 		}
 	}
-	return questions, slices.ContainsFunc(questions, n.atWork), err
+	if at := slices.IndexFunc(questions, n.atWork); at >= 0 {
+		atWork = questions[at].Answerer
+	}
+	return questions, atWork, err
 }
 
 // atWork reports whether the run that has answered a question is open. It can still give the answer back.

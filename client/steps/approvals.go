@@ -1,0 +1,94 @@
+package steps
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/event"
+)
+
+// ErrInterruptOutdated means that a run approves a call that is not on its branch, for example after a regenerate. If the agent
+// returns this error, the run fails with the code interrupt_outdated, and the interrupt opens again.
+var ErrInterruptOutdated = errors.New("steps: the interrupt is outdated")
+
+// outdatedInterrupt is [ErrInterruptOutdated] with the id of the interrupt. Readers of the run get its text.
+type outdatedInterrupt string
+
+func (id outdatedInterrupt) Error() string {
+	return "The approved call cannot run, because the conversation has gone on without it. Cancel the interrupt " + string(id) + "."
+}
+
+func (outdatedInterrupt) Unwrap() error { return ErrInterruptOutdated }
+
+// interruptsOfBranch returns the interrupts that the runs of a branch have asked. Those that input resolves have their calls.
+func interruptsOfBranch(ctx context.Context, c *client.Client, all []event.Interrupt, branch []event.RunID, input json.RawMessage) ([]event.Interrupt, error) {
+	isElsewhere := func(i event.Interrupt) bool { return !slices.Contains(branch, i.RunID) }
+	payloads := make(map[string]gjson.Result)
+	for _, decision := range gjson.GetBytes(input, "resume").Array() {
+		if decision.Get("status").Str == string(event.InterruptResolved) {
+			payloads[decision.Get("interruptId").Str] = decision.Get("payload")
+		}
+	}
+	for n, i := range all {
+		payload, resolved := payloads[i.InterruptID]
+		switch id := gjson.GetBytes(i.Interrupt, "toolCallId").Str; {
+		case !resolved || id == "":
+			all[n].ToolCall = nil // another open run can have resolved it
+		case !isElsewhere(i):
+			if err := completeCall(ctx, c, &all[n], id); err != nil {
+				return nil, err
+			}
+		case payload.Type == gjson.True || payload.Get("approved").Type == gjson.True:
+			return nil, outdatedInterrupt(i.InterruptID)
+		}
+	}
+	return slices.DeleteFunc(all, isElsewhere), nil
+}
+
+// completeCall reads the call of an interrupt if an older node has left it out. It turns empty arguments into JSON.
+func completeCall(ctx context.Context, c *client.Client, i *event.Interrupt, id string) (err error) {
+	if i.ToolCall == nil {
+		i.ToolCall, err = readAskedCall(ctx, c, i.RunID, id)
+	}
+	if i.ToolCall != nil && strings.TrimSpace(i.ToolCall.Arguments) == "" {
+		i.ToolCall.Arguments = "{}"
+	}
+	if errors.Is(err, event.ErrRunDeleted) {
+		return nil
+	}
+	return err
+}
+
+// readAskedCall searches as the list of interrupts does: in the run that asked, and then in its branch.
+func readAskedCall(ctx context.Context, c *client.Client, asker event.RunID, id string) (*event.AskedCall, error) {
+	fresh := client.View{Read: client.Read{Linearizable: true}}
+	own, err := c.Transcript(ctx, asker, fresh)
+	if call := findCall(own.Messages, id); call != nil || err != nil {
+		return call, err
+	}
+	branch, err := c.Branch(ctx, asker, fresh)
+	return findCall(branch.Messages, id), err
+}
+
+// findCall returns the last call with an id, or nil. Each transcript makes repeated ids unique in its own way.
+func findCall(messages []client.Message, id string) *event.AskedCall {
+	var exact, similar *event.AskedCall
+	spellings := event.SpellingsOfCall(id)
+	for _, m := range messages {
+		for _, call := range m.ToolCalls {
+			if call.ID == id {
+				exact = new(event.AskedCall(call.Function))
+			} else if slices.ContainsFunc(event.SpellingsOfCall(call.ID), func(s string) bool { return slices.Contains(spellings, s) }) {
+				similar = new(event.AskedCall(call.Function))
+			}
+		}
+	}
+	return cmp.Or(exact, similar)
+}

@@ -1,0 +1,67 @@
+package projection
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// sameCall compares arguments by value, because frameworks encode them again. Empty arguments are an empty object.
+func sameCall(a, b Call) bool {
+	if a.Name != b.Name || a.Arguments == b.Arguments {
+		return a.Name == b.Name
+	}
+	x, validX := decodedArguments(a)
+	y, validY := decodedArguments(b)
+	return validX && validY && sameValue(x, y)
+}
+
+// decodedArguments keeps the digits of numbers, so that two long account numbers differ.
+func decodedArguments(c Call) (value any, valid bool) {
+	text := cmp.Or(strings.TrimSpace(c.Arguments), "{}")
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.UseNumber()
+	valid = json.Valid([]byte(text)) && decoder.Decode(&value) == nil
+	return value, valid
+}
+
+func sameValue(a, b any) bool {
+	switch a := a.(type) {
+	case map[string]any:
+		b, ok := b.(map[string]any)
+		return ok && maps.EqualFunc(a, b, sameValue)
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, sameValue)
+	case json.Number:
+		b, ok := b.(json.Number)
+		return ok && decimalOf(a) == decimalOf(b)
+	}
+	return a == b
+}
+
+// decimal is a number in the one form whose digits neither begin nor end with 0.
+type decimal struct {
+	negative bool
+	digits   string
+	exponent int64
+}
+
+// decimalOf computes no power, so 1e999999999 is cheap. A number with an even longer exponent equals only its own text.
+func decimalOf(n json.Number) decimal {
+	text, negative := strings.CutPrefix(strings.ToLower(string(n)), "-")
+	mantissa, power, _ := strings.Cut(text, "e")
+	whole, fraction, _ := strings.Cut(mantissa, ".")
+	digits := strings.TrimRight(whole+fraction, "0")
+	if digits == "" {
+		return decimal{}
+	}
+	exponent, err := strconv.ParseInt(cmp.Or(power, "0"), 10, 32)
+	if err != nil {
+		return decimal{digits: string(n)}
+	}
+	return decimal{negative, strings.TrimLeft(digits, "0"), exponent + int64(len(whole)-len(digits))}
+}
