@@ -1,5 +1,5 @@
 // Values as JSON. Beside the text, a list says where the value has something that JSON has no type for.
-import { warnOnce } from "./warnings.js";
+import { lossWatcher } from "./lost-content.js";
 
 /** @typedef {Array<[type: string, ...path: string[]]>} Types */
 
@@ -50,7 +50,7 @@ const all = {
  * @returns {{ json: string, types?: Types }}
  */
 export function encode(value, exact, what) {
-  const known = Object.entries(exact ? all : basic);
+  const known = Object.entries(exact ? all : basic), watch = what ? lossWatcher(what) : undefined;
   /** @type {Types} */
   const types = [];
   /** The objects that are being written, the outermost first. @type {Array<{ key: string, written: unknown, own: unknown }>} */
@@ -62,7 +62,7 @@ export function encode(value, exact, what) {
     const [name, type] = known.find(([, { is }]) => is(own) || is(member)) ?? [];
     if (type && open.some((outer) => outer.own === own)) throw new TypeError("Converting circular structure to JSON");
     const written = type ? type.json(type.is(own) ? own : member) : member;
-    if (!type && what) warnIfEmptied(what, key, member);
+    if (!type) watch?.(key, member);
     open.push({ key, written, own });
     if (name) types.push([name, ...open.slice(1).map((outer) => outer.key)]);
     return written;
@@ -99,10 +99,11 @@ export function decode(parsed, types) {
  * @returns {unknown}
  */
 export function plainJson(what, value) {
+  const watch = lossWatcher(what);
   return JSON.parse(JSON.stringify(value, function (key, member) {
     const isLost = Buffer?.isBuffer(this[key]) || ArrayBuffer.isView(member) || [ArrayBuffer, Map, Set, Promise].some((type) => member instanceof type);
     if (isLost) throw new TypeError(`runlog: ${what} must be JSON, but ${key ? `its member ${JSON.stringify(key)}` : "it"} has the type ${this[key].constructor.name}`);
-    return warnIfEmptied(what, key, member);
+    return watch(key, member);
   }) ?? "null");
 }
 
@@ -112,20 +113,5 @@ export function plainJson(what, value) {
  * @param {unknown} value
  */
 export function warnOfEmptied(what, value) {
-  JSON.stringify(value, (key, member) => warnIfEmptied(what, key, member));
-}
-
-/**
- * warnIfEmptied warns about a Map, a Response, an Error and the like. Such objects have a tag, and their content is no member.
- * @param {string} what
- * @param {string} key
- * @param {unknown} member after its `toJSON`
- */
-function warnIfEmptied(what, key, member) {
-  if (typeof member !== "object" || member === null || member.constructor === Object || Array.isArray(member)) return member;
-  const type = Object.prototype.toString.call(member).slice(8, -1);
-  const isKept = ["Object", "Number", "String", "Boolean"].includes(type) || ArrayBuffer.isView(member) || (Object.keys(member).length > 0 && !(member instanceof Error));
-  const where = key ? `the member ${JSON.stringify(key)} of ${what}` : what;
-  if (!isKept) warnOnce(`${where} has the type ${type}, whose content JSON drops. Use plain objects, arrays and texts`, `emptied ${type}`);
-  return member;
+  JSON.stringify(value, lossWatcher(what));
 }

@@ -24,6 +24,7 @@ _FORMS_OF_JSON = (
     "the function of a step returns %s, but the agent gets lists for tuples, and texts as keys. To keep them, return "
     "a dataclass, or declare a TypedAgent"
 )
+_LOST = "the result of the step %s loses these attributes, because only fields are stored: %s. Make them fields"
 
 
 class Results:
@@ -53,6 +54,11 @@ class Results:
         if shape:
             self._shapes.join(json.loads(text), shape)
         return text, shape
+
+    def warn_of_losses(self, step: str) -> None:
+        """Names the attributes that `write` has left out."""
+        if lost := ", ".join(sorted(self._shapes.lost)):
+            warn_once(_LOST, step, lost, about=lost)
 
     def read(self, step: str, data: Any, shape: Json) -> Any:
         """Returns a stored value. If its class has moved or has another name now, the annotation takes its place."""

@@ -7,6 +7,7 @@ defaultdict. No constructor runs again, and nothing is imported.
 
 import dataclasses
 import enum
+import functools
 import json
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Callable, Mapping
@@ -44,6 +45,8 @@ class Shapes:
         self._is_annotated = is_annotated
         self.subclasses: set[type] = set()
         """Those that `split` has met, and that count."""
+        self.lost: set[str] = set()
+        """The attributes that `split` has left out, and that `join` does not make again, as `Class.name`."""
         self._classes: dict[str, type] = {}
 
     def prefer(self, cls: type) -> str:
@@ -64,9 +67,7 @@ class Shapes:
             data, shape = self._split_dict(value) if isinstance(value, dict) else self._split_items(value)
             return data, shape if "class" in shape else shape | self._subclass_of(value)
         if dataclasses.is_dataclass(cls):
-            fields = [field.name for field in dataclasses.fields(cls) if hasattr(value, field.name)]
-            data, shape = self._split_dict({name: getattr(value, name) for name in fields})
-            return data, shape | {"class": self.prefer(cls)}
+            return self._split_dataclass(value)
         if is_model(cls):
             return self._split_model(value)
         if scalar := scalar_of(cls):
@@ -142,8 +143,18 @@ class Shapes:
             shape["built_in"] = next(name for name, cls in _BUILT_IN.items() if isinstance(value, cls))
         return [data for data, _ in items], shape
 
+    def _split_dataclass(self, value: Any) -> tuple[Json, Json]:
+        cls = type(value)
+        fields = [field.name for field in dataclasses.fields(cls) if hasattr(value, field.name)]
+        for name in getattr(value, "__dict__", {}).keys() - fields:
+            if not name.startswith("__") and not isinstance(getattr(cls, name, None), functools.cached_property):
+                self.lost.add(f"{cls.__name__}.{name}")
+        data, shape = self._split_dict({name: getattr(value, name) for name in fields})
+        return data, shape | {"class": self.prefer(cls)}
+
     def _split_model(self, model: Any) -> tuple[Any, Json]:
         cls = type(model)
+        self.lost.update(f"{cls.__name__}.{name}" for name in _lost_private_attributes(model))
         for name, field in cls.model_fields.items():
             if field.exclude and name in model.model_fields_set:
                 warn_once(_EXCLUDED, cls.__name__, name)
@@ -187,6 +198,17 @@ def to_json(value: Any) -> Any:
         return json.loads(to_text(_Portable().split(value)[0]))
     except RecursionError:
         raise ValueError("Circular reference detected") from None
+
+
+def _lost_private_attributes(model: Any) -> list[str]:
+    """Returns those that a model made from the same fields lacks. Its properties would then give other values."""
+    if not (private := getattr(model, "__pydantic_private__", None)):
+        return []
+    try:
+        rebuilt = type(model).model_construct(**vars(model)).__pydantic_private__
+        return [name for name, value in private.items() if name not in rebuilt or rebuilt[name] != value]
+    except Exception:  # a warning must not fail a step
+        return [*private]
 
 
 def _key_text(key: Any) -> str:

@@ -1,0 +1,50 @@
+// What JSON drops without an error. Working programs may have such values, so the package only warns.
+import { warnOnce } from "./warnings.js";
+
+/**
+ * lossWatcher returns a replacer for one call of `JSON.stringify`. It changes nothing, and warns once about each kind of object.
+ * @param {string} what names the value
+ * @returns {(key: string, member: unknown) => unknown}
+ */
+export function lossWatcher(what) {
+  let hasLostGetters = false; // the parts of such an object often have getters, too
+  return (key, member) => {
+    if (typeof member !== "object" || member === null || Array.isArray(member) || ArrayBuffer.isView(member)) return member;
+    const where = () => (key ? `the member ${JSON.stringify(key)} of ${what}` : what), type = emptiedTypeOf(member);
+    if (type) {
+      warnOnce(`${where()} has the type ${type}, whose content JSON drops. Use plain objects, arrays and texts`, `emptied ${type}`);
+    } else if (!hasLostGetters) {
+      const getters = lostGettersOf(member).join(", ");
+      hasLostGetters = getters !== "";
+      if (hasLostGetters) warnOnce(`${where()} loses these fields, because JSON drops getters: ${getters}. Copy the fields that you need into a plain object`, `getters ${getters}`);
+    }
+    return member;
+  };
+}
+
+/**
+ * emptiedTypeOf names a Map, a Response, an Error and the like. Such objects have a tag, and their content is no member.
+ * @param {object} value
+ */
+function emptiedTypeOf(value) {
+  if (value.constructor === Object) return undefined;
+  const type = Object.prototype.toString.call(value).slice(8, -1);
+  const isKept = ["Object", "Number", "String", "Boolean"].includes(type) || (Object.keys(value).length > 0 && !(value instanceof Error));
+  return isKept ? undefined : type;
+}
+
+/**
+ * lostGettersOf names the public getters that JSON does not read. It calls none, because they can throw, or begin work.
+ * @param {object} value
+ */
+function lostGettersOf(value) {
+  /** @type {string[]} */
+  const lost = [];
+  for (let owner = value; owner !== null && owner !== Object.prototype; owner = Object.getPrototypeOf(owner)) {
+    for (const name of Object.getOwnPropertyNames(owner)) {
+      if (Object.prototype.propertyIsEnumerable.call(value, name) || name.startsWith("_") || lost.includes(name)) continue;
+      if (Object.getOwnPropertyDescriptor(owner, name)?.get) lost.push(name);
+    }
+  }
+  return lost;
+}
