@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/runlog/runlog/event"
@@ -33,7 +34,7 @@ func TestProgressClearsSuspicion(t *testing.T) {
 		"many steps":                         {results(32), 1000, 24, survives},
 		"an agent without any step":          {[]string{custom(1)}, 1000, 19, survives},
 	} {
-		for level, want := range map[event.Level]int{event.LevelRetries: c.before, event.LevelEndings: c.hosts} {
+		for level, want := range map[event.Level]int{event.LevelRetries: c.before, event.LevelEndings: c.hosts, event.LevelIdleRuns: c.hosts} {
 			m := open(t, "")
 			m.do(t, event.RaiseLevel{Level: level}, event.CreateRun{Run: "r", Thread: "t", Started: ptr(ev(t, started))})
 			hosts := 0
@@ -53,6 +54,9 @@ func TestProgressClearsSuspicion(t *testing.T) {
 			run, err := m.Run(t.Context(), "r")
 			if stopped := run.Error != nil && run.Error.Code == event.CodeTooManyTakeovers; err != nil || hosts != want || stopped != (want < survives) {
 				t.Errorf("%s at level %d: %s after %d hosts, want %d; %v", name, level, run.Status, hosts, want, err)
+			}
+			if run.Error != nil && strings.Contains(run.Error.Message, "blocked event loop") != (level == event.LevelIdleRuns) {
+				t.Errorf("%s at level %d: the error says %q", name, level, run.Error.Message)
 			}
 			m.close(t)
 		}

@@ -38,8 +38,16 @@ func (r *Run) Closers(wanted event.Status, level event.Level) ([]event.Event, ev
 	if wanted == event.StatusLost && r.Epoch == 0 && r.Tail == 1 && level >= event.LevelJobs {
 		return event.UnhostedClosers(&p, r.ID, r.Thread), wanted
 	}
-	return event.Closers(&p, r.ID, r.Thread, wanted), wanted
+	closers := event.Closers(&p, r.ID, r.Thread, wanted)
+	if wanted == event.StatusFailed && level >= event.LevelIdleRuns {
+		closers[len(closers)-1].Raw = []byte(tooManyTakeovers)
+	}
+	return closers, wanted
 }
+
+// tooManyTakeovers names both causes, because the cluster cannot tell them apart. Its bytes must stay, like those of all closers.
+const tooManyTakeovers = `{"type":"RUN_ERROR","message":"Too many hosts in a row lost this run, and it made no progress. ` +
+	`They died, or a blocked event loop kept them from renewing the lease.","code":"` + event.CodeTooManyTakeovers + `"}`
 
 // ClosingBytes is how many bytes of JSON ending the run would write.
 func (r *Run) ClosingBytes(status event.Status, level event.Level) uint64 {

@@ -1,5 +1,6 @@
 import { Appends } from "../cluster/appends.js";
 import { RunlogError } from "../error.js";
+import { warnOnce } from "../warnings.js";
 import { Cancels } from "./cancels.js";
 import { cancelled } from "./hold.js";
 import { Skips } from "./skips.js";
@@ -10,6 +11,15 @@ export const isBoundToRequests = () => globalThis.navigator?.userAgent === "Clou
 
 /** Whether work on a run goes on. @param {Hold} hold */
 export const needsLease = (hold) => !hold.signal.aborted || hold.awaitsFunctions;
+
+/**
+ * @param {number} lateMs
+ * @param {number} leaseMs
+ */
+function warnOfDelay(lateMs, leaseMs) {
+  warnOnce(`a blocked event loop or a paused process has delayed a renewal by ${lateMs} ms. After ${leaseMs} ms without one, another host can take the runs over, ` +
+    "and repeats their open steps. Use asynchronous calls, move the work to a worker thread or a child process, or raise leaseMs", "a late renewal");
+}
 
 /** Upkeep has the timers and requests that runs share: for their renewals, their appends, their cancels and the clock of a test. */
 export class Upkeep {
@@ -62,12 +72,29 @@ export class Upkeep {
     if (ms === Infinity || (this.#timer && this.#due <= due)) return;
     clearTimeout(this.#timer);
     this.#due = due;
-    this.#timer = setTimeout(async () => {
+    this.#timer = this.#after(ms, async () => {
+      const watch = this.#after(ms, () => {}); // the event loop can also block during the request
       await this.#renew(ms);
+      clearTimeout(watch);
       this.#timer = undefined;
       this.#plan();
+    });
+  }
+
+  /**
+   * after sets a timer. It warns if the timer is late by more than half a lease.
+   * @param {number} ms a quarter of the lease
+   * @param {() => unknown} callback
+   */
+  #after(ms, callback) {
+    const due = performance.now() + ms;
+    const timer = setTimeout(() => {
+      const lateMs = Math.round(performance.now() - due);
+      if (lateMs > 2 * ms && this.#keeper.holds().length > 0) warnOfDelay(lateMs, 4 * ms);
+      callback();
     }, ms);
-    /** @type {any} */ (this.#timer).unref?.(); // a process with nothing else to do may exit
+    /** @type {any} */ (timer).unref?.(); // a process with nothing else to do may exit
+    return timer;
   }
 
   /**
