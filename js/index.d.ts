@@ -713,6 +713,11 @@ export interface Checked {
   checked: number;
   /** The runs that the code cannot continue. `step` is the first recorded step that it does not call, such as `charge#1`. */
   diverged: Array<{ runId: string; step: string; message: string }>;
+  /**
+   * The runs in which steps that share a name can get each other's results. `step` is the first one that the code calls earlier than its
+   * record says. It is absent if there are none.
+   */
+  reordered?: Array<{ runId: string; step: string; message: string }>;
   /** The number of open runs that `agent`, `prefix` and `max` do not select. It is absent if there are none. */
   leftOut?: number;
 }

@@ -78,3 +78,47 @@ it("warns of a key in a page", async (t) => {
   await ask("rlk_of-a-page");
   assert.deepEqual(warn.mock.calls.map((call) => String(call.arguments[0]).includes("give the page a ticket")), [true]);
 });
+
+it("warns of getters that a result loses, and calls none", async (t) => {
+  class Reply {
+    get text() {
+      return assert.fail("the getter was called");
+    }
+  }
+  class Careful extends Reply {
+    toJSON = () => ({ text: "Hi" });
+  }
+  const kept = [new Careful(), new Date(), new Uint8Array(1), { get text() { return "Hi"; } }];
+  assert.deepEqual(await warningsOf(t, (run) => run.step("ask", () => kept)), []);
+  const hidden = Object.defineProperty(new (class extends Reply {})(), "usage", { get: () => assert.fail("the getter was called") });
+  assert.deepEqual(await warningsOf(t, (run) => run.step("ask", () => ({ reply: hidden }))), [
+    'runlog: the member "reply" of the result of the step ask#1 loses these fields, because JSON drops getters: usage, text. Copy the fields that you need into a plain object',
+  ]);
+});
+
+it("warns of a step that blocks the event loop, also on a single host", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {}), host = runlog(cluster.urls, { leaseMs: 1000, takeoverMs: 600_000 });
+  const { done } = await host.record((run) => run.step("build", () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000)));
+  assert.equal((await done).status, "completed");
+  await host.close();
+  assert.match(warn.mock.calls.map((call) => call.arguments).join(), /blocked event loop.*worker thread.*leaseMs/);
+});
+
+for (const place of ["the agent", "a step"]) {
+  it(`warns of a shared name that comes earlier than its record in ${place}, and goes on`, async (t) => {
+    const warn = t.mock.method(console, "warn", () => {}), stop = new AbortController(), name = `search in ${place}`;
+    /** @type {(work: (search: (query: string) => Promise<unknown>) => Promise<unknown>) => (run: import("../index.js").RecordContext) => Promise<unknown>} */
+    const agentOf = (work) => (run) => {
+      const job = () => work((query) => run.step(name, () => query));
+      return place === "a step" ? run.step("job", job) : job();
+    };
+    const inRow = agentOf(async (search) => [await search("a"), await search("b"), stop.abort()]);
+    const { runId, done } = await log.record(inRow, { signal: stop.signal });
+    await done;
+    const parallel = agentOf((search) => Promise.all([search("a"), search("b")]));
+    const { reordered } = await log.check(parallel, { prefix: runId });
+    assert.deepEqual([reordered?.map(({ runId, step }) => [runId, step]), warn.mock.callCount()], [place === "a step" ? undefined : [[runId, `${name}#2`]], 0]);
+    assert.equal((await (await log.record(parallel, { runId, waitMs: 30_000 })).done).status, "completed");
+    assert.match(warn.mock.calls.map((call) => call.arguments).join(), new RegExp(`run ${runId}: The step .*${name}#2 is called earlier`));
+  });
+}

@@ -12,12 +12,13 @@ import { Seats } from "../holding/seats.js";
 import { checkCount, wrong } from "../options/checks.js";
 import { pause } from "../platform/pause.js";
 import { abortWith, sharedController } from "../platform/signals.js";
+import { reorderedText } from "../records/early-calls.js";
 import { textOf } from "../steps/errors.js";
 import { inputsOf } from "./inputs.js";
 import { checkSummarize, summarizing } from "./summarizing.js";
 /** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
 
-/** @typedef {Checked["diverged"][number]} Diverged */
+/** @typedef {Partial<Record<"diverged" | "reordered", Checked["diverged"][number]>>} Verdict */
 
 /** So many runs are read and replayed at the same time. */
 const lanes = 16;
@@ -48,7 +49,7 @@ export async function check(log, agent, options) {
   /** @type {RunInfo | undefined} */
   let example;
   const runs = openRuns(log, { ...options, max, signal: stop.signal }, (run) => (leftOut++, (example ??= run)));
-  /** @type {Array<Promise<Diverged | undefined | void>>} */
+  /** @type {Array<Promise<Verdict | undefined | void>>} */
   const verdicts = [];
   const lane = async () => {
     for await (const run of runs) {
@@ -59,14 +60,16 @@ export async function check(log, agent, options) {
     }
   };
   await Promise.all(Array.from({ length: lanes }, () => lane().catch((error) => stop.abort(error))));
-  const diverged = (await Promise.all(verdicts)).flatMap((verdict) => verdict ?? []);
+  const found = (await Promise.all(verdicts)).flatMap((verdict) => verdict ?? []);
+  const diverged = found.flatMap((verdict) => verdict.diverged ?? []);
+  const reordered = found.flatMap((verdict) => verdict.reordered ?? []);
   unfollow();
   stop.signal.throwIfAborted();
   if (example && verdicts.length === 0) {
     const agentName = example.agent ? `the agent "${example.agent}"` : "no agent";
     console.warn(`runlog: check has left out all ${leftOut} open runs. The oldest has ${agentName}. The options agent and prefix select the runs.`);
   }
-  return { checked: verdicts.length, diverged, ...(leftOut > 0 && { leftOut }) };
+  return { checked: verdicts.length, diverged, ...(reordered.length > 0 && { reordered }), ...(leftOut > 0 && { leftOut }) };
 }
 
 /**
@@ -89,13 +92,13 @@ async function* openRuns(log, { agent, prefix, max, signal }, onLeftOut) {
 }
 
 /**
- * replay returns why an agent cannot continue a run. It rejects if the cluster does not give the run.
+ * replay returns why an agent must not continue a run. It rejects if the cluster does not give the run.
  * @param {Client} log
  * @param {(context: any) => unknown} agent
  * @param {RunInfo} run
  * @param {{ signal: AbortSignal, declared: boolean }} options
  * @param {() => void} onCall is called when the run is read
- * @returns {Promise<Diverged | undefined>}
+ * @returns {Promise<Verdict | undefined>}
  */
 async function replay(log, agent, run, { signal, declared }, onCall) {
   if (run.tail === 0) return undefined;
@@ -119,10 +122,12 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
   });
   const { error } = await done.finally(() => clearInterval(timer));
   if (!called) return error && !hasCode(error, "released", "run_not_found", "run_deleted") ? Promise.reject(error) : undefined;
-  const step = called.missing;
-  if (step === undefined) return undefined;
-  if (hasCode(error, "context_lost") && run.lease?.state === "held") return undefined; // the tool that seems cut off still runs
-  return { runId, step, message: messageOf(step, error) };
+  const { missing, reordered } = called;
+  const toolStillRuns = hasCode(error, "context_lost") && run.lease?.state === "held"; // it only seems cut off
+  return {
+    diverged: missing && !toolStillRuns ? { runId, step: missing, message: messageOf(missing, error) } : undefined,
+    reordered: reordered ? { runId, step: reordered, message: reorderedText(reordered) } : undefined,
+  };
 }
 
 /**

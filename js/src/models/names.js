@@ -3,6 +3,7 @@
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
+import { isModelCall, spareAmong } from "../records/replies.js";
 import { unwrapped } from "../records/shared-texts.js";
 import { warnOnce } from "../warnings.js";
 import { failRun } from "./failure.js";
@@ -10,7 +11,8 @@ import { failRun } from "./failure.js";
 
 /**
  * @typedef {string[]} Digests of a request, from coarse to exact
- * @typedef {{ name: string, digests: Digests, number: number, began: number, ended: number }} Recorded a call of an earlier host, with the places of its records
+ * @typedef {{ name: string, step: string, digests: Digests, number: number, began: number, ended: number, retried?: boolean }} Recorded a call of an
+ * earlier host, with the places of its records. `retried`: its outcome is from a failed run
  */
 
 /**
@@ -20,7 +22,7 @@ import { failRun } from "./failure.js";
  * 3. the request without its times
  * 4. the whole request
  */
-const byAllButTimes = 3, exactly = 4;
+const byQuestion = 1, byWords = 2, byAllButTimes = 3, exactly = 4;
 
 /** How long the first changed request of a scope leaves a stored answer to a parallel call that fits it better. */
 const patienceMs = 500;
@@ -77,7 +79,7 @@ const fit = (a, b) => [...a, "end"].findIndex((one, at) => one !== b[at]);
  * earlierAnswers returns the answers that earlier hosts have stored, also inside steps that this host skips.
  * @type {(steps: import("../types.js").Steps) => import("./answer.js").Answer[]}
  */
-export const earlierAnswers = ({ past }) => past.records.filter(({ step = "", value }) => /(^|\/)model(:\w{8}){3,4}#\d+$/.test(step) && value).map(({ value }) => unwrapped(value));
+export const earlierAnswers = ({ past }) => past.records.filter(({ step = "", value }) => isModelCall(step) && value).map(({ value }) => unwrapped(value));
 
 /** namesIn returns the names of a scope that is ready. */
 export const namesIn = perObject((/** @type {Scope} */ scope) => new Names(scope));
@@ -87,6 +89,8 @@ class Names {
   #scope;
   /** @type {Recorded[]} */
   #recorded;
+  /** The steps among them whose replies nothing has used. */
+  #spare;
   /** The changed requests that have got a stored answer, each with the request that the answer was for. @type {Array<{ taker: Digests, owner: Digests }>} */
   #lent = [];
   /** @type {Set<Digests>} */
@@ -100,15 +104,20 @@ class Names {
     this.#scope = scope;
     /** @type {Map<string, Recorded>} */
     const calls = new Map();
-    for (const [place, { begin, step }] of scope.past.records.entries()) {
-      const numbered = step ?? begin ?? "";
-      const [, name, number] = (numbered.startsWith(scope.prefix) && /^(model(?::[0-9a-f]{8}){3,4})#(\d+)$/.exec(numbered.slice(scope.prefix.length))) || [];
-      if (!name) continue;
+    /** @type {Set<string>} */
+    const steps = new Set();
+    for (const [place, { begin, step, retried }] of scope.past.records.entries()) {
+      const numbered = step ?? begin;
+      if (!numbered?.startsWith(scope.prefix) || numbered.includes("/", scope.prefix.length)) continue;
+      steps.add(numbered);
+      if (!isModelCall(numbered)) continue;
+      const [name, number] = numbered.slice(scope.prefix.length).split("#");
       const [, question, shape, timeless, whole = timeless] = name.split(":");
-      const call = calls.get(numbered) ?? { name, digests: [question, shape, timeless, whole], number: Number(number), began: place, ended: Infinity };
-      calls.set(numbered, step === undefined ? call : { ...call, ended: place });
+      const call = calls.get(numbered) ?? { name, step: numbered, digests: [question, shape, timeless, whole], number: Number(number), began: place, ended: Infinity };
+      calls.set(numbered, step === undefined ? call : { ...call, ended: place, retried });
     }
     this.#recorded = [...calls.values()];
+    this.#spare = spareAmong(scope.outer ? steps : []);
   }
 
   /**
@@ -137,7 +146,10 @@ class Names {
     // A call without an outcome is sent again, so it gives nobody a wrong answer.
     const wasParallel = others.some(({ name, began, ended }) => name !== first.name && began < first.ended && Math.min(ended, first.ended) < Infinity);
     const isParallel = first.ended < Infinity && [...this.#undecided].some((other) => fit(other, own) >= best && fit(other, own) < exactly);
-    if (wasParallel || isParallel) throw this.#diverge(own);
+    if (wasParallel || isParallel) {
+      if (this.#spare.has(first.step)) return nameOf(own);
+      throw this.#diverge(own);
+    }
     if (first.ended < Infinity) this.#lent.push({ taker: own, owner: first.digests });
     this.#hasChanged = true;
     return first.name;
@@ -161,14 +173,21 @@ class Names {
 
   /** candidates returns the calls that fit a request best, among those that this host has not made yet. @param {Digests} own */
   #candidates(own) {
-    const open = this.#recorded.filter(({ name, digests, number }) => digests[0] === own[0] && number > this.#scope.countOf(name));
+    const open = this.#recorded.filter((call) => call.digests[0] === own[0] && call.number > this.#scope.countOf(call.name) && fit(own, call.digests) >= this.#leastFit(call));
     const best = open.reduce((most, { digests }) => Math.max(most, fit(own, digests)), 0);
     return { best, calls: open.filter(({ digests }) => fit(own, digests) === best) };
   }
 
+  /** leastFit returns how well a request must fit a call to get its answer. @param {Recorded} call */
+  #leastFit({ step, retried }) {
+    // A dropped call can be about another dropped reply. The run can be from an older copy of this package.
+    if (this.#scope.order.replies?.isDropped(step)) return byAllButTimes;
+    return retried && this.#spare.has(step) ? byWords : byQuestion; // in the retry of a failed step, other words are the repair
+  }
+
   /** @param {Digests} own */
   #diverge(own) {
-    return failRun(this.#scope, "steps_diverged", "Several calls of a model have the same last user message, and their requests have changed since an earlier host sent them. " +
+    return failRun(this.#scope, "steps_diverged", "Several calls of a model have the same last user message, and their prompts have changed since an earlier host sent them. " +
       `This host cannot tell which answer belongs to ${this.#scope.prefix}${nameOf(own)}. Put each call or branch into a step with its own name.`);
   }
 }

@@ -6,12 +6,16 @@ import { perObject } from "../platform/per-object.js";
 
 /** The calls of one run. */
 class Pairing {
-  /** The ids of the calls without a result. The log would take another call with such an id for the same one. @type {Set<string>} */
-  unanswered = new Set();
   /** The names of the tools that have run without knowing their calls. @type {Set<string>} */
   unsureTools = new Set();
   /** By what a request names them. If two share that, neither gets a result. @type {Map<string | undefined, Call | undefined>} */
   #calls = new Map();
+
+  /** @param {Set<string>} [unanswered] the run can be from an older copy of this package */
+  constructor(unanswered = new Set()) {
+    /** The ids of the calls without a result. The log would take another call with such an id for the same one. */
+    this.unanswered = unanswered;
+  }
 
   /** @param {Call} call */
   add(call) {
@@ -34,4 +38,4 @@ class Pairing {
 }
 
 /** pairingOf takes the steps of a run. */
-export const pairingOf = perObject(() => new Pairing());
+export const pairingOf = perObject((/** @type {import("../types.js").Steps} */ steps) => new Pairing(steps.unansweredCalls));

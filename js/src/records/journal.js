@@ -40,6 +40,8 @@ export class Journal {
   earlier = new Earlier([]);
   /** The ids of the calls that this run has made, or a run that it retries. @type {Set<string>} */
   calls = new Set();
+  /** Those without a result. The durable fetch and its tools keep this current. @type {Set<string>} */
+  unanswered = new Set();
   /** The TOOL_CALL_RESULTs of this run for calls of earlier runs, by the ids of these. @type {Map<string, Json>} */
   results = new Map();
   /** The tokens of all attempts of this run, on all its hosts. @type {Usage[]} */
@@ -149,6 +151,7 @@ export class Journal {
     for (const stored of retriedRecords(retried ?? [])) if (this.past.add(stored)) this.hasRecords = true;
     for (const id of retriedCalls ?? []) this.calls.add(id);
     this.#retriedResults = new Set(retriedResults);
+    for (const id of this.calls) if (!this.#retriedResults.has(id)) this.unanswered.add(id);
   }
 
   /** @param {any[]} row */
@@ -180,7 +183,8 @@ export class Journal {
         const record = this.#referring.get(offset);
         if (record) takeEvents(record, [event]);
         if (event.type === "RUN_STARTED") [this.answers, this.#knowsInput] = [event.input?.resume?.length > 0, true];
-        if (event.type === "TOOL_CALL_START") this.calls.add(event.toolCallId);
+        if (event.type === "TOOL_CALL_START") for (const ids of [this.calls, this.unanswered]) ids.add(event.toolCallId);
+        if (event.type === "TOOL_CALL_RESULT") this.unanswered.delete(event.toolCallId);
         if (event.type === "TOOL_CALL_RESULT" && !this.calls.has(event.toolCallId)) this.results.set(event.toolCallId, event);
         const [, message, edge] = /^(?:(TEXT|REASONING)_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event.type) ?? [];
         if (!edge) continue;

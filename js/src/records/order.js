@@ -1,10 +1,12 @@
 // The order in which the code of one scope has called steps and got their results. A new host repeats it.
 import { RunlogError } from "../error.js";
 import { afterTurn, longestTimerMs, quickTurns, turn } from "../platform/pause.js";
+import { EarlyCalls, withoutNumber } from "./early-calls.js";
+import { Replies, isModelCall } from "./replies.js";
 
 /**
  * @typedef {Object} Stored a step record of the scope
- * @property {{ begin?: string, step?: string, seen?: number, ms?: number }} record
+ * @property {{ begin?: string, step?: string, seen?: number, ms?: number, dropped?: string[] }} record
  * @property {number} epoch
  * @property {number} time
  * @typedef {Object} Recorded a step that an earlier host has called
@@ -24,9 +26,6 @@ const graceMs = 10_000;
 const testGraceMs = 2000;
 /** A shorter replay would leave most of its quick turns unused. */
 const manyEntries = 32;
-
-/** @param {string} name */
-const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
 
 /** Order hands over the results of one scope, each in a turn of its own. It holds new work back until the stored results are used. */
 export class Order {
@@ -67,10 +66,13 @@ export class Order {
    * @param {(name: string) => boolean} facts.mayOmit whether this host need not call a recorded step
    * @param {import("../holding/hold.js").Test} [facts.test]
    * @param {() => void} [facts.onReplayed] is called when this host has caught up with the earlier ones
+   * @param {(step: string) => void} [facts.onReordered]
    */
-  constructor(records, { scope, path, entered, mayOmit, test, onReplayed }) {
+  constructor(records, { scope, path, entered, mayOmit, test, onReplayed, onReordered }) {
     this.#scope = scope;
-    [this.#entries, this.#recorded] = entriesOf(records);
+    [this.#entries, this.#recorded] = entriesOf(records, scope.prefix);
+    this.replies = new Replies(scope.prefix, records, this.#recorded);
+    this.earlyCalls = new EarlyCalls(this.#recorded, onReordered);
     this.#replaying = this.#entries.length > 0;
     this.#path = path;
     this.#entered = entered;
@@ -87,6 +89,8 @@ export class Order {
   call(name, streams) {
     const isAlone = this.#open++ === 0 && !this.#replaying;
     const step = this.#replaying ? this.#recorded.get(name) : undefined;
+    const dropped = this.replies.call(name);
+    this.earlyCalls.call(name, step !== undefined && !step.optional && this.#seen < this.#entries[step.at].seen);
     if (step) {
       step.called = true;
       if (streams) this.#excuseCallsDuring(step);
@@ -94,7 +98,7 @@ export class Order {
       return {}; // it has its first `begin`
     }
     const ms = Math.round(performance.now() - this.#entered);
-    return { seen: isAlone ? undefined : this.#seen, ms: this.#entries.length > 0 && ms >= 1000 ? ms : undefined };
+    return { seen: isAlone ? undefined : this.#seen, ms: this.#entries.length > 0 && ms >= 1000 ? ms : undefined, dropped };
   }
 
   /** Whether the earlier hosts came further than this one is. */
@@ -187,7 +191,7 @@ export class Order {
 
   /** @param {Recorded} step */
   #isOptional(step) {
-    return step.optional || this.#mayOmit(step.name);
+    return step.optional || this.replies.isDropped(step.name) || this.#mayOmit(step.name);
   }
 
   /**
@@ -253,18 +257,25 @@ export class Order {
    */
   #expect({ name, ms }) {
     if (this.#limit || this.#waiting.size === 0) return;
-    const giveUp = () => this.#path.abort(
-      new RunlogError("steps_diverged", `An earlier host has called the step ${name}, and this host does not. If the code has changed, use run.changed.`));
+    const giveUp = () => this.#path.abort(new RunlogError("steps_diverged", `An earlier host has called the step ${name}, and this host does not. ${this.#advice}`));
     this.#limit = setTimeout(giveUp, this.#test ? Math.min(ms, this.#test.earlierMs) + testGraceMs : Math.min(ms + graceMs, longestTimerMs));
+  }
+
+  get #advice() {
+    const lacksRequest = this.#find(({ step }) => !step.called && isModelCall(step.name));
+    if (!lacksRequest || !this.replies.hasNewRequest) return "If the code has changed, use run.changed.";
+    const why = this.#scope.outer ? "a later step may have used the old reply" : "the request is not inside a step";
+    return `The prompt has changed, and ${why}. Keep the old prompt for open runs with run.changed.`;
   }
 }
 
 /**
  * entriesOf returns the calls and the results of a scope, in the order in which its code has seen them, and their steps by name.
  * @param {Stored[]} records
+ * @param {string} prefix
  * @returns {[Entry[], Map<string, Recorded>]}
  */
-function entriesOf(records) {
+function entriesOf(records, prefix) {
   /** @type {Map<string, Recorded>} */
   const steps = new Map();
   /** @type {Entry[]} */
@@ -272,6 +283,8 @@ function entriesOf(records) {
   let results = 0, isSorted = true;
   /** The time of each host's first record. So time without a host does not count. @type {Map<number, number>} */
   const starts = new Map();
+  /** A model call that was once dropped has lost its place. A later host can have made it at any time. */
+  const unplaced = new Set(prefix ? records.flatMap(({ record }) => record.dropped ?? []).map((name) => prefix + name) : []);
   for (const { record, epoch, time } of records) {
     if (!starts.has(epoch)) starts.set(epoch, time);
     const name = /** @type {string} */ (record.step ?? record.begin);
@@ -279,7 +292,7 @@ function entriesOf(records) {
     if (!step) {
       const ms = Math.max(record.ms ?? 0, time - (starts.get(epoch) ?? time));
       steps.set(name, (step = { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 }));
-      const seen = Math.min(record.seen ?? results, results);
+      const seen = unplaced.has(name) ? records.length : Math.min(record.seen ?? results, results);
       isSorted &&= seen === results;
       entries.push({ isCall: true, step, seen });
     }

@@ -102,7 +102,7 @@ export class Past {
     return this.#steps.size;
   }
 
-  /** All records about steps, also those that have no place in the order. @returns {Array<{ begin?: string, step?: string, value?: unknown }>} */
+  /** All records about steps, also those that have no place in the order. @returns {Array<{ begin?: string, step?: string, value?: unknown, retried?: boolean }>} */
   get records() {
     return this.#all.flatMap(apart).map(({ record }) => record);
   }

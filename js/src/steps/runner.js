@@ -82,9 +82,9 @@ export class Runner {
    * @param {Task} task
    * @param {number} attempt
    */
-  #mustWaitForBegin({ name, repeat, callId }, attempt) {
+  #mustWaitForBegin({ scope, name, repeat, callId }, attempt) {
     const { hold, journal, outbox } = this.#parts;
-    if (!repeat || !hold.isConfirmed || name.length > longName) return true;
+    if (!repeat || !hold.isConfirmed || name.length > longName || scope.order.replies.actsOnReply(name)) return true;
     // If the question opens again, the next run learns from these records what has begun, and with which keys.
     if (journal.mayAnswer || (callId !== undefined && !journal.calls.has(callId))) return true;
     return attempt > 1 || (hold.leases > 1 && !outbox.hasBegun); // so `attempt` grows if a step kills each of its hosts

@@ -15,6 +15,7 @@ import { pause, turn } from "../platform/pause.js";
 import { onAbort, sharedController } from "../platform/signals.js";
 import { Spans } from "../platform/tracing.js";
 import { hasOpenCalls, withResults } from "../records/earlier.js";
+import { reorderedText, withoutNumber } from "../records/early-calls.js";
 import { counted, finishedEvent } from "../records/ending.js";
 import { Journal } from "../records/journal.js";
 import { Order } from "../records/order.js";
@@ -23,6 +24,7 @@ import { SharedNames, checkQuestions } from "../runtime/mistakes.js";
 import { containStrays } from "../runtime/strays.js";
 import { beforeAgents, workingAgents } from "../runtime/working-agents.js";
 import { plainJson } from "../values.js";
+import { warnOnce } from "../warnings.js";
 import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
 import { expiryOf, nameOf } from "./arguments.js";
@@ -135,6 +137,16 @@ export class Steps {
   /** The first recorded step of the agent that this host has not reached. It is known when `ready` has resolved. */
   get missing() {
     return this.#root.order.missing;
+  }
+
+  /** The first step of the agent that this host has called too early, among those that share a name. */
+  get reordered() {
+    return this.#root.order.earlyCalls.reordered;
+  }
+
+  /** The ids of the run's tool calls without a result. */
+  get unansweredCalls() {
+    return this.#journal.unanswered;
   }
 
   /** takeEarlierTools returns, only once, the records of the tools that earlier runs have finished for the question that this run answers. */
@@ -306,7 +318,8 @@ export class Steps {
     };
     const { test } = this.#hold;
     const onReplayed = scope.outer || test ? undefined : () => checkReplay(this.runId, past.size, performance.now() - this.#journal.answeredAt);
-    return new Order(past.recordsIn(prefix), { scope, path: this.#path, entered, mayOmit, test, onReplayed });
+    const warn = (/** @type {string} */ step) => warnOnce(`run ${this.runId}: ${reorderedText(step)}`, `reordered ${withoutNumber(step.slice(prefix.length))}`);
+    return new Order(past.recordsIn(prefix), { scope, path: this.#path, entered, mayOmit, test, onReplayed, onReordered: test?.onlyReads ? undefined : warn });
   }
 
   /** scope returns the scope of the caller. */
@@ -552,7 +565,9 @@ export class Steps {
     if (events.length > 0) await hold.append(events.map(write));
     const { takeovers, cutOffs } = this.#journal;
     if (cutOffs > maxCutOffs) throw outlasted("A step", cutOffs);
-    if (takeovers > maxTakeovers) throw new RunlogError("too_many_takeovers", `The run was taken over ${takeovers} times in a row, and no step finished.`);
+    if (takeovers > maxTakeovers) {
+      throw new RunlogError("too_many_takeovers", `The run was taken over ${takeovers} times in a row, and no step finished. Its hosts died, or a blocked event loop kept them from renewing the lease.`);
+    }
     this.#activity.replayedSteps = this.past.size;
     this.#isReady = true;
   }

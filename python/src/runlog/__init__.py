@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from ._answers import Grant, History, Interrupt, Message, RunInfo, ThreadInfo, ToolCall, UsageSoFar
 from ._asking import Limit, Priority
-from ._check import Checked, Diverged
+from ._check import Checked, Diverged, Reordered
 from ._client import Client
 from ._errors import Cause, RunlogError, StepFailed, StepInterrupted
 from ._handler import WakeAnswer, WakeHandler
@@ -31,6 +31,7 @@ __all__ = [
     "Message",
     "Outcome",
     "Priority",
+    "Reordered",
     "Retry",
     "Run",
     "RunId",

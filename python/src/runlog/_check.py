@@ -15,6 +15,7 @@ from ._errors import RunlogError, describe
 from ._events import Json
 from ._holding._leases import Hold, Leases
 from ._hosting import Host, Hosting, Outcome
+from ._records._early_calls import REORDERED
 from ._run import Agent, Run
 from ._steps._execution import Execution
 
@@ -34,6 +35,16 @@ class Diverged:
 
 
 @dataclass(frozen=True)
+class Reordered:
+    """An open run in which steps that share a name can get each other's results."""
+
+    run_id: str
+    step: str
+    """The first such step that the new code calls earlier than its record says."""
+    message: str
+
+
+@dataclass(frozen=True)
 class Checked:
     """The result of `Client.check`."""
 
@@ -42,12 +53,13 @@ class Checked:
     diverged: list[Diverged]
     left_out: int = dataclasses.field(default=0, compare=False)
     """The number of open runs that `agent`, `prefix` and `max` do not select."""
+    reordered: list[Reordered] = dataclasses.field(default_factory=list, compare=False)
 
 
 async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix: str, limit: int | None) -> Checked:
     """Replays the selected runs. The ids of all runs or threads that the program can see begin with `tenant`."""
     lanes = asyncio.Semaphore(_LANES)
-    tasks: list[asyncio.Task[Diverged | None]] = []
+    tasks: list[asyncio.Task[tuple[Diverged | None, Reordered | None]]] = []
     left_out = Counter[str | None]()  # by agent
     try:
         async for run in read_rows(host.nodes, "runs", {"status": "running", "order": "asc"}):
@@ -63,7 +75,10 @@ async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix:
         if left_out and not tasks:
             warning = "check has left out all %d open runs. The oldest has agent=%r. `agent` and `prefix` select runs"
             logger.warning(warning, left_out.total(), next(iter(left_out)))
-        return Checked(len(tasks), [one for one in await asyncio.gather(*tasks) if one], left_out.total())
+        verdicts = await asyncio.gather(*tasks)
+        diverged = [one for one, _ in verdicts if one]
+        reordered = [one for _, one in verdicts if one]
+        return Checked(len(tasks), diverged, left_out.total(), reordered)
     finally:
         for task in tasks:
             task.cancel()
@@ -100,7 +115,7 @@ class _Replay(Appends):
             raise _over()
         return {}
 
-    async def run(self) -> Diverged | None:
+    async def run(self) -> tuple[Diverged | None, Reordered | None]:
         hosting = asyncio.create_task(Hosting(self._host, self._hold).run(self._call))
         deadline, pause = time.monotonic() + _PATIENCE, 0.005
         try:
@@ -118,7 +133,7 @@ class _Replay(Appends):
             self._hold.stop(_over())
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.wait([hosting])
-        return self._divergence(hosting.result())
+        return self._divergence(hosting.result()), self._reordering()
 
     async def _call(self, run: Run) -> object:
         self._execution = run._execution
@@ -130,6 +145,10 @@ class _Replay(Appends):
 
     def _is_complete(self) -> bool:
         return self._execution is not None and not self._execution.scopes.agent.behind
+
+    def _reordering(self) -> Reordered | None:
+        step = self._execution.scopes.agent.early_calls.reordered if self._execution else None
+        return Reordered(self._hold.run_id, step, REORDERED % step) if step else None
 
     def _divergence(self, outcome: Outcome) -> Diverged | None:
         error = None if outcome.status == "fenced" else outcome.error

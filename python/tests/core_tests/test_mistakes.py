@@ -4,8 +4,10 @@ import asyncio
 import threading
 import uuid
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
+import pydantic
 import pytest
 
 import runlog
@@ -58,3 +60,30 @@ async def test_a_question_names_a_call_that_was_not_made(log: runlog.Client, war
     await ask("other")
     await ask("third")
     assert ["the tool call other," in text for text in warnings()] == [True]
+
+
+@dataclass
+class Reply:
+    words: list[str]
+
+    def __post_init__(self) -> None:
+        self.text = " ".join(self.words)
+
+
+class Report(pydantic.BaseModel):
+    _text: str = ""
+    _unchanged: int = 0
+
+
+async def test_a_result_loses_attributes(log: runlog.Client, warnings: Callable[[], list[str]]) -> None:
+    report = Report()
+    report._text = "Hi"
+
+    async def agent(run: runlog.Run) -> None:
+        await run.step("empty", lambda _: Report())
+        for _ in range(2):
+            await run.step("ask", lambda _: [Reply(["Hi"]), report])
+
+    assert (await log.record(agent)).status == "completed"
+    [warning] = warnings()
+    assert "step ask#1 loses these attributes, because only fields are stored: Reply.text, Report._text. " in warning

@@ -221,3 +221,17 @@ async def test_a_conversation_that_anthropic_keeps(stage: Stage, providers: Prov
     # The transport has not seen the whole prompt of the second reply, so it cannot check its thinking.
     blocks = [[block["type"] for block in message["content"]] for message in bodies[2]["messages"][1:4]]
     assert blocks == [["text", "tool_use", "tool_use"], ["tool_result", "tool_result"], ["text"]]
+
+
+async def test_the_result_of_a_step_keeps_the_properties_of_a_response(
+    stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture
+) -> None:
+    model = providers.model(durable=False)
+
+    async def agent(run: runlog.Run) -> list[str]:
+        gemini = await run.step("gemini", lambda _: model.gemini.aio.models.generate_content(model="m", contents="Hi"))
+        response = await run.step("openai", lambda _: model.openai.responses.create(model="m", input="Hi"))
+        return [gemini.text, response.output_text]
+
+    assert (await stage.twice(agent)).result == ["Answer 1", "Answer 2"]
+    assert "loses" not in warned.text

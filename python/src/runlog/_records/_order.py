@@ -7,7 +7,9 @@ from collections.abc import Callable, Sequence
 
 from .._errors import RunlogError
 from .._events import Json
-from ._entries import Entry
+from ._early_calls import EarlyCalls
+from ._entries import Entry, scope_of
+from ._replies import Replies, is_model_call
 
 GRACE = 10.0
 """How many seconds more than an earlier host the code may need for a recorded call or cancel."""
@@ -53,6 +55,7 @@ class ByName:
     def __init__(self, entries: Sequence[Entry]) -> None:
         self.recorded = {entry.name for entry in entries}
         """The steps that earlier hosts have called."""
+        self.replies = Replies()
         self.changes: dict[str, bool] = {}
         """The answers of `Run.changed`."""
         self.deciding = 0
@@ -105,12 +108,21 @@ class ByName:
 class Order(ByName):
     """Hands over results one by one in the order of their records, and repeats what earlier hosts have recorded."""
 
-    def __init__(self, entries: Sequence[Entry], verdict: Verdict) -> None:
+    def __init__(
+        self, entries: Sequence[Entry], replies: Replies, verdict: Verdict, on_reordered: Callable[[str], None]
+    ) -> None:
         super().__init__(entries)
+        self.replies, self.early_calls = replies, EarlyCalls(self.recorded, on_reordered)
+        self._result_before: dict[str, str] = {}  # the last result before the call of each step
+        result = ""
         for entry in entries:
-            if entry.kind != "call":
+            if entry.kind == "call":
+                self._result_before[entry.name] = result
+            else:
                 self._unused[entry.kind].add(entry.name)
+                result = entry.name if entry.kind == "result" else result
         self._ended = self._unused["cancel"] | self._unused["result"]
+        self._drop(replies.dropped)
         self._entries, self._verdict = deque(entries), verdict
         self._entered = time.monotonic()
         self._seen = 0  # the number of results that were handed over
@@ -134,11 +146,16 @@ class Order(ByName):
 
     def call(self, name: str) -> Json:
         self._unused["call"].discard(name)
+        self.early_calls.call(name, is_early=self._result_before.get(name) in self._unused["result"])
+        if is_model_call(name):
+            self._drop(self.replies.ask(name, is_recorded=name in self.recorded))
+            if name not in self._unused["result"] and name not in self._unused["cancel"]:
+                self._ended.discard(name)  # the turn of a dropped call can be over
         alone = not self._open and not self._replaying  # then the position of the record says what the code has seen
         self._open[name] = self._seen
         if name in self.recorded:
             return {}
-        return ({} if alone else {"seen": self._seen}) | self._time()
+        return ({} if alone else {"seen": self._seen}) | self._time() | self.replies.take_members()
 
     def cancel(self, name: str) -> Json | None:
         self._open.pop(name, None)
@@ -174,6 +191,11 @@ class Order(ByName):
     async def caught_up(self) -> None:
         if self._replaying:
             await self._wait(object())
+
+    def _drop(self, names: set[str]) -> None:
+        """Nothing waits for these calls. Their results still have a turn, because `seen` counts them."""
+        self._unused["call"] -= names
+        self._unused["cancel"] -= names
 
     def _time(self) -> Json:
         """A later host needs time for the earlier records before it writes its first. No time in the log shows that."""
@@ -268,9 +290,15 @@ class Order(ByName):
             if self._waiting and self._is_unused(entry):
                 done = "cancelled" if entry.kind == "cancel" else "called"
                 detail = f"An earlier host has {done} the step {entry.name}, and this host does not."
-                self._verdict.fail(RunlogError("steps_diverged", f"{detail} If the code has changed, use run.changed."))
+                self._verdict.fail(RunlogError("steps_diverged", f"{detail} {self._advice_for(entry.name)}"))
 
         _after_turns(diverge)  # something may have blocked the event loop, and with it the call
+
+    def _advice_for(self, missing: str) -> str:
+        if not (self.replies.has_new_request and any(map(is_model_call, self._unused["call"]))):
+            return "If the code has changed, use run.changed."
+        why = "a later step may have used the old reply" if scope_of(missing) else "the request is not inside a step"
+        return f"The prompt has changed, and {why}. Keep the old prompt for open runs with run.changed."
 
 
 async def let_code_run() -> None:

@@ -60,7 +60,7 @@ class Execution:
         self.declared: AnyAgent | None = None
         """The TypedAgent that the run is served for."""
         self.verdict = Verdict()
-        self.scopes = Scopes(writer, journal, self.verdict)
+        self.scopes = Scopes(hold, writer, journal, self.verdict)
         self.scopes.agent.on_replayed = self._check_replay
         self.progress = Progress(hold)
         self.provisional = ProvisionalTexts(writer)

@@ -94,7 +94,8 @@ class _FunctionTask(Task):
         if not self._repeat:
             begin = begin | {"once": True}
         # A place in a graph is part of the key. It comes from a checkpoint, which can still be on its way to the log.
-        await self.execution.begin(begin, self._call_id, may_defer=self._repeat and not attempt.place)
+        may_defer = self._repeat and not attempt.place and not self.order.replies.acts_on_reply(self.name)
+        await self.execution.begin(begin, self._call_id, may_defer=may_defer)
         try:
             value = await self._call(attempt)
         except BaseException as error:
@@ -155,6 +156,8 @@ class _FunctionTask(Task):
     async def _store_value(self, attempt: Attempt, value: Any) -> Json:
         call_id = self._call_id
         text, shape = self._results.write(value) if self._options.keeps_types else (to_text(value), {})
+        if shape:
+            self._results.warn_of_losses(self.name)
         if call_id is not None and isinstance(value, str) and not attempt.holds_result:
             text = json.loads(text)
         events = attempt.success_events()

@@ -9,12 +9,16 @@ from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass
 
+from .._holding._leases import Hold
 from .._holding._writer import Writer
+from .._records._early_calls import REORDERED
 from .._records._entries import entries_of
 from .._records._journal import Journal
 from .._records._order import ByName, Order, Verdict
+from .._records._replies import Replies
 from .._runtime._mistakes import check_name
 from .._step import Attempt, current_attempt
+from .._warnings import warn_once
 from ._inboxes import Inboxes
 
 
@@ -48,8 +52,8 @@ def escape(name: str) -> str:
 class Scopes:
     """The scopes of one run on one host."""
 
-    def __init__(self, writer: Writer, journal: Journal, verdict: Verdict) -> None:
-        self._writer, self._journal, self._verdict = writer, journal, verdict
+    def __init__(self, hold: Hold, writer: Writer, journal: Journal, verdict: Verdict) -> None:
+        self._hold, self._writer, self._journal, self._verdict = hold, writer, journal, verdict
         self.agent = self.new_order("")
         """The order of the steps outside other steps."""
         self.agent_has_raised = False
@@ -115,12 +119,18 @@ class Scopes:
 
     def new_order(self, prefix: str) -> Order:
         """Returns the order for a scope that this host enters."""
-        return Order(entries_of(self._journal.scopes.get(prefix, ())), self._verdict)
+        records = self._journal.scopes.get(prefix, ())
+        return Order(entries_of(records), Replies(prefix, records), self._verdict, self._warn_of_order)
 
     def leave_to_framework(self, name: str) -> None:
         """Takes a framework's step out of the agent's order. A host can die before the first record of a graph."""
         if current_framework.get() is not _NO_FRAMEWORK:
             self.agent.forget(name)
+
+    def _warn_of_order(self, step: str) -> None:
+        if not self._hold.only_reads:
+            name = step.rpartition("/")[2].rpartition("#")[0]
+            warn_once(f"run %s: {REORDERED}", self._hold.run_id, step, about=name)
 
     def _prefix(self) -> str:
         outer, place = self.attempt(), current_framework.get().place()

@@ -8,16 +8,15 @@ the name of the recorded step that fits best.
 
 import asyncio
 import math
-import re
 import time
 from collections import Counter
-from collections.abc import Sequence
 from typing import NamedTuple
 
 from .._errors import RunlogError
 from .._events import Json
-from .._records._entries import Entry
+from .._records._entries import entries_of
 from .._records._journal import Journal
+from .._records._replies import Replies, is_model_call
 from .._warnings import warn_once
 from ._request import Digests
 
@@ -25,15 +24,16 @@ PATIENCE = 1.0
 """How many seconds a changed request leaves to its siblings, which may fit better."""
 
 _MOMENT = 0.02  # the same, when it is known that requests change in this way
-_NAME = re.compile(r"model:(\w{8}):(\w{8}):(\w{8})(?::(\w{8}))?#\d+")
-_ALL_BUT_TIMES = 3  # a result of `_fit`
+_QUESTION, _WORDS, _ALL_BUT_TIMES = 1, 2, 3  # results of `_fit`
 _AMBIGUOUS = (
-    "Several requests to a model have the same last user message, and have changed since an earlier host sent "
-    "them. So this host cannot tell their answers apart. Put each call or branch into its own step with run.step."
+    "Several requests to a model have the same last user message, and their prompts have changed since an earlier "
+    "host sent them. So this host cannot tell their answers apart. "
+    "Put each call or branch into its own step with run.step."
 )
 
 
 class _Recorded(NamedTuple):
+    name: str
     digests: Digests
     call: int
     end: float
@@ -43,12 +43,14 @@ class _Recorded(NamedTuple):
 class Names:
     """The model steps of one scope on one host."""
 
-    def __init__(self, entries: Sequence[Entry]) -> None:
+    def __init__(self, journal: Journal, prefix: str, replies: Replies) -> None:
+        self._journal, self._replies = journal, replies
+        entries = entries_of(journal.scopes.get(prefix, ()))
         ends = {entry.name: at for at, entry in enumerate(entries) if entry.kind != "call"}
         self._open = [  # this host has not called them yet
-            _Recorded(Digests(*found.groups(found[3])), at, ends.get(entry.name, math.inf))
+            _Recorded(entry.name, _digests_in(entry.name), at, ends.get(entry.name, math.inf))
             for at, entry in enumerate(entries)
-            if entry.kind == "call" and (found := _NAME.fullmatch(entry.name.rpartition("/")[2]))
+            if entry.kind == "call" and is_model_call(entry.name)
         ]
         self._waiting = Counter[Digests]()
         self._lent: list[tuple[Digests, Digests]] = []  # a recorded request, and the changed one that has its answer
@@ -98,10 +100,19 @@ class Names:
         free = [
             step
             for step in self._open
-            if (fit := _fit(request, step.digests)) and all(_fit(other, step.digests) <= fit for other in self._waiting)
+            if (fit := _fit(request, step.digests)) >= self._least_fit(step)
+            and all(_fit(other, step.digests) <= fit for other in self._waiting)
         ]
         best = max((_fit(request, step.digests) for step in free), default=0)
         return [step for step in free if _fit(request, step.digests) == best]
+
+    def _least_fit(self, step: _Recorded) -> int:
+        """Returns how well a request must fit a step to get its answer."""
+        if step.name in self._replies.dropped:  # it can be about another dropped reply
+            return _ALL_BUT_TIMES
+        if step.name in self._replies.spare and "retried" in self._journal.finished.get(step.name, ()):
+            return _WORDS  # in the retry of a failed step, other words are the repair
+        return _QUESTION
 
     def _take(self, request: Digests, candidates: list[_Recorded]) -> Digests:
         first = candidates[0]
@@ -109,6 +120,8 @@ class Names:
             was_parallel = any(step.digests != first.digests and step.call < first.end for step in candidates)
             rivals = (other for other in self._waiting if other != request)
             if was_parallel or any(first in self._candidates(other) for other in rivals):
+                if first.name in self._replies.spare | self._replies.dropped:
+                    return request
                 raise RunlogError("steps_diverged", _AMBIGUOUS)
             self._lent.append((first.digests, request))
         self._open.remove(first)
@@ -118,7 +131,12 @@ class Names:
 def earlier_answers(journal: Journal) -> list[Json]:
     """Returns the answers that earlier hosts have stored, also inside steps that this host skips."""
     records = journal.finished.copy().items()  # any thread may call this
-    return [one["value"] for name, one in records if _NAME.fullmatch(name.rpartition("/")[2]) and "value" in one]
+    return [one["value"] for name, one in records if is_model_call(name) and "value" in one]
+
+
+def _digests_in(step: str) -> Digests:
+    digests = step.rpartition("/")[2].partition("#")[0].split(":")[1:]
+    return Digests(digests[0], digests[1], digests[2], digests[-1])
 
 
 def _fit(request: Digests, recorded: Digests) -> int:

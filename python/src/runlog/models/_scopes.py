@@ -4,7 +4,8 @@ import weakref
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from .._records._entries import entries_of, scope_of
+from .._records._entries import scope_of
+from .._records._replies import Replies
 from .._step import SUMMARY_STEP, Attempt
 from .._steps._execution import Execution
 from .._steps._scopes import escape
@@ -55,7 +56,7 @@ class Scopes:
         self._execution = execution
         self._places: dict[str, str] = {}
         self.note_begun()
-        self._agent = self._new("", is_tool=False)
+        self._agent = self._new("", execution.scopes.agent.replies, is_tool=False)
         self._inner: weakref.WeakKeyDictionary[Attempt, Scope] = weakref.WeakKeyDictionary()
 
     def current(self) -> Scope:
@@ -67,7 +68,8 @@ class Scopes:
         for attempt in self._execution.scopes.enclosing():
             if attempt not in self._inner:
                 is_tool = attempt.name.rpartition("/")[2].startswith(("tool:", "call:", SUMMARY_STEP))
-                self._inner[attempt] = self._new(f"{attempt.name}/", is_tool=is_tool)
+                replies = attempt.order.replies if attempt.order else Replies()
+                self._inner[attempt] = self._new(f"{attempt.name}/", replies, is_tool=is_tool)
             yield self._inner[attempt]
             if self._inner[attempt].is_tool:
                 return
@@ -111,5 +113,5 @@ class Scopes:
         scope.taken.add(step)
         self._places[step] = scope.prefix
 
-    def _new(self, prefix: str, *, is_tool: bool) -> Scope:
-        return Scope(prefix, Names(entries_of(self._execution.journal.scopes.get(prefix, ()))), is_tool)
+    def _new(self, prefix: str, replies: Replies, *, is_tool: bool) -> Scope:
+        return Scope(prefix, Names(self._execution.journal, prefix, replies), is_tool)
