@@ -65,6 +65,8 @@ class Interrupt(_Interrupt, total=False):
     response: Any
     byRunId: str
     answeredBy: dict[str, str]
+    toolCall: _Function
+    """In `Run.history`, if that run resolves the question: the call as the approver has seen it, without any edit."""
 
 
 class _Page(TypedDict, total=False):

@@ -35,6 +35,13 @@ def as_sent(call_id: str) -> str:
     return re.sub(r"(--r?\d+)+$", "", call_id)
 
 
+def find_call(messages: list[Json], call_id: str) -> Json | None:
+    """Returns the newest call with an id of the thread's transcript. A branch can have another suffix, or none."""
+    calls = [call for message in messages for call in message.get("toolCalls") or ()]
+    alike = [call for call in reversed(calls) if as_sent(call["id"]) == as_sent(call_id)]
+    return min(alike, key=lambda call: call["id"] != call_id, default=None)
+
+
 def open_call_ids(messages: list[Json]) -> set[str]:
     """Returns the ids of the calls without a result. A new call with such an id would replace the earlier one."""
     made = {call["id"] for message in messages for call in message.get("toolCalls") or ()}

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, TypedDict, TypeVar, cas
 
 from ._answers import EndStatus, History, Message, UsageSoFar
 from ._asking import Limit, checked_limit
-from ._cluster._history import read_questions_before
 from ._cluster._nodes import logger
 from ._cluster._tenant import Tenant
+from ._decisions import read_interrupts
 from ._errors import RunlogError
 from ._events import Json, expects_metadata, needs_metadata, with_metadata, without_none
 from ._options import with_checked_methods
@@ -147,9 +147,12 @@ class Run(Generic[RunInput]):
         return cast(RunInput, read_input(first, self._execution.declared))
 
     async def history(self) -> History:
-        """Returns `messages`, and the questions of the earlier runs of this branch with their answers."""
-        nodes, hold = self._execution.nodes, self._execution.hold
-        asked = await self._on_host(read_questions_before(nodes, hold.thread_id, hold.first_run_id, hold.patience))
+        """Returns `messages`, and the questions of the earlier runs of this branch with their answers.
+
+        Take the arguments of an approved call from the `toolCall` of its question, because `messages` can change. If
+        this run approves a call of a replaced branch, this raises RunlogError with the code `interrupt_outdated`.
+        """
+        asked = await self._on_host(read_interrupts(self._execution))
         return {"messages": cast(list[Message], [*self.messages]), "interrupts": [*map(self._tenant.received, asked)]}
 
     @overload

@@ -2,7 +2,8 @@
 
 from typing import Any
 
-from .._call_ids import as_sent
+from .._call_ids import as_sent, find_call
+from .._errors import RunlogError
 from .._events import Json
 from ._nodes import Nodes, run_path, thread_path
 
@@ -31,11 +32,24 @@ async def read_branch(nodes: Nodes, run_id: str, **query: Any) -> Json:
     return await nodes.read(run_path(run_id, "/transcript"), {"at": 1, "scope": "branch"}, **query)
 
 
-async def read_questions_before(nodes: Nodes, thread_id: str, run_id: str, patience: float) -> list[Json]:
-    """Returns the questions of the runs that a run follows."""
+async def read_questions(nodes: Nodes, thread_id: str, run_id: str, patience: float) -> tuple[list[Json], set[str]]:
+    """Returns the questions of a thread, and the runs that a run follows."""
     branch = await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch", messages=0, patience=patience)
     thread = await nodes.read(thread_path(thread_id), messages="false", limit=1, patience=patience)
-    return _asked_by(branch["runIds"][:-1], thread)
+    return thread["interrupts"], {*branch["runIds"][:-1]}
+
+
+async def read_asked_call(nodes: Nodes, run_id: str, call_id: str, patience: float) -> Json | None:
+    """Returns the `function` of a call as it was at the end of a run, unless that run is gone."""
+    try:
+        for scope in ("run", "branch"):
+            transcript = await nodes.read(run_path(run_id, "/transcript"), scope=scope, patience=patience)
+            if call := find_call(transcript["messages"], call_id):
+                return call.get("function")
+    except RunlogError as error:
+        if error.code not in ("run_not_found", "run_deleted"):
+            raise
+    return None
 
 
 async def read_first_messages(nodes: Nodes, thread_id: str, patience: float) -> list[Json]:

@@ -4,6 +4,15 @@ from .._errors import RunlogError
 from .._events import Json, with_metadata
 from ._failures import refusal_in
 
+_SHOWN_CODES = (
+    "steps_diverged",
+    "context_lost",
+    "no_first_input",
+    "interrupt_outdated",
+    "edit_not_supported",
+    "approved_call_skipped",
+)
+
 
 def finished_event(run_id: str, thread_id: str, notes: list[Json]) -> Json:
     """Returns RUN_FINISHED. Each note adds an `interrupt` or `metadata`."""
@@ -25,7 +34,7 @@ def error_event(error: Exception) -> Json:
     if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
         message = error.detail if "cutOffs" in error.problem else "Too many hosts of this run were lost."
         return {"type": "RUN_ERROR", "message": message, "code": error.code}
-    if isinstance(error, RunlogError) and error.code in ("steps_diverged", "context_lost", "no_first_input"):
+    if isinstance(error, RunlogError) and error.code in _SHOWN_CODES:
         return {"type": "RUN_ERROR", "message": error.detail, "code": error.code}
     return {"type": "RUN_ERROR", "message": refusal_in(error) or "The agent failed.", "code": "agent_failed"}
 

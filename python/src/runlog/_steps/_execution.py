@@ -55,6 +55,8 @@ class Execution:
         """The models that the run has made histories for."""
         self.integrations: dict[object, Any] = {}
         """What an integration keeps for the whole run."""
+        self.last_checks: list[Callable[[], None]] = []
+        """They run when the agent has returned and its steps have ended. Each can call `fail`."""
         self.result_is_stored = bool(hold.run.get("callerRunId"))
         """Whether the log gets what the agent returns."""
         self.declared: AnyAgent | None = None
@@ -222,6 +224,8 @@ class Execution:
             with suppress(RunlogError):  # it is the verdict
                 await self.scopes.agent.caught_up()
         await self.progress.finish()
+        for check in self.last_checks if returned else ():
+            check()
         check_questions(self.notes, self.calls, self.branch["messages"])
         await self._show_results([tool for tool in self.journal.earlier.tools if tool.original_id not in self.calls])
 

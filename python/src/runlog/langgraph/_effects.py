@@ -1,5 +1,6 @@
 """Tells the model what tools have done before an answer was changed."""
 
+from collections.abc import Iterable
 from typing import Any
 
 from langchain_core.messages import BaseMessage, ToolMessage
@@ -37,9 +38,9 @@ def overwrite(refusal: BaseMessage | Json, truth: ToolMessage) -> None:
             setattr(refusal, name, getattr(truth, name))
 
 
-def told_by(written: Any, effects: dict[str, Json]) -> list[Operation]:
-    """Returns the operations for the effects that the writes of a node tell."""
-    ids = {member_of(message, "id") for message in messages_in(written)} if effects else set()
+def told_by(written: Iterable[Any], effects: dict[str, Json]) -> list[Operation]:
+    """Returns the operations for the effects that the writes of a node tell. LangGraph has them in a deque."""
+    ids = {member_of(message, "id") for message in messages_in([*written])} if effects else set()
     return [["settle", call_id] for call_id, effect in effects.items() if message_id_of(call_id, effect) in ids]
 
 

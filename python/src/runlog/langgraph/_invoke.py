@@ -19,7 +19,6 @@ from .._call_ids import logged_id
 from .._cluster._reading import find_run
 from .._consent import refuses
 from .._conversation import NOT_ANSWERED, without_untrusted
-from .._errors import RunlogError
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
 from .._options import flag_of, with_checked_options
 from .._run import Run
@@ -27,7 +26,7 @@ from .._runtime._calling import uninterrupted
 from .._times import timeout_of
 from .._warnings import warn_once
 from ._abandoned import keep_writes
-from ._answers import Answers, consent_in
+from ._answers import Answers
 from ._asides import Asides, is_aside
 from ._channels import goes_by_ids, stores_its_value
 from ._contexts import Contexts
@@ -37,6 +36,7 @@ from ._earlier_calls import EarlierCalls
 from ._input import from_conversation, is_answer, owed_results, unseen, without_known, writer_of
 from ._late import LateMessages
 from ._old_chat import OldChat, covered_by_copy
+from ._outdated import check_decisions
 from ._private import INTERRUPT, allowed_classes, streaming_handler
 from ._rejected import Rejected
 from ._reopening import Reopening
@@ -215,10 +215,10 @@ class _Invocation:
         names = [*begun]
         reopening = await Reopening.read(self._saver) if names[:1] in ([], [name]) and self._store.answers() else None
         is_finished = name in names[:-1]  # an earlier host has begun the next invocation
+        has_messages = bool(self._run._input.get("messages"))
+        if not begun and not await check_decisions(self._graph, self._store, reopening, has_messages=has_messages):
+            return await self._values(None)
         if reopening:
-            await self._reject_outdated(reopening)
-            if not begun and await self._only_closes_older(reopening):
-                return await self._values(None)  # the graph would replace its open interrupts by asking them again
             reopening = reopening if is_finished else await reopening.prepare(self._display)
             self._contexts.run_ids = reopening.run_ids
         if is_finished:
@@ -255,28 +255,6 @@ class _Invocation:
         if corrections := await self._asides.finish():
             await self._store.commit([], corrections=corrections)
         return await self._values(None)
-
-    async def _reject_outdated(self, reopening: Reopening) -> None:
-        """Raises if the graph would ignore an approval, or all that the run brings, because it no longer waits."""
-        consents = {id: consent_in(answer) for id, answer in self._store.answers().items()}
-        overtaken = [id for id, consent in consents.items() if consent is not False and reopening.is_overtaken(id)]
-        if not overtaken or self._store.state.invocations[self._run_id]:
-            return
-        asked = (await self._graph.aget_state({"configurable": {"thread_id": self._thread_id}})).interrupts
-        ignored = [id for id in overtaken if all(one.id != id for one in asked)]
-        brings_more = len(ignored) < len(consents) or self._run._input.get("messages")
-        for id in ignored:
-            if consents[id] or not brings_more:
-                cause = "The answer has no effect, because the conversation has gone on without it."
-                raise RunlogError("interrupt_outdated", f"{cause} Cancel the interrupt {id}.")
-
-    async def _only_closes_older(self, reopening: Reopening) -> bool:
-        """Returns whether the run only answers interrupts that the graph has left behind, while it waits for others."""
-        answers = self._store.answers()
-        if self._run._input.get("messages") or not all(reopening.is_overtaken(id) for id in answers):
-            return False
-        asked = (await self._graph.aget_state({"configurable": {"thread_id": self._thread_id}})).interrupts
-        return bool(asked) and all(one.id not in answers for one in asked)
 
     async def _unused_answers(self) -> Answers:
         answers: Answers = {}

@@ -37,6 +37,8 @@ class Reopening:
         history = self._store.history
         self._start = next((n for n, change in enumerate(history) if change.run_id in self._answers), len(history))
         self._asked = self._store.state_before(self._start)
+        self.checkpoint_id = self._asked.newest_checkpoint(self._execution.hold.thread_id)
+        """That of the outer graph at the question."""
 
     @classmethod
     async def read(cls, saver: Saver) -> "Reopening":
@@ -65,6 +67,9 @@ class Reopening:
 
     def is_overtaken(self, interrupt_id: str) -> bool:
         """Returns whether the graph has had a turn without an answer since it raised an interrupt."""
+        is_about_call = interrupt_id in self._store.about_calls
+        if is_about_call and not self._asked.waits_for(self._execution.hold.thread_id, interrupt_id):
+            return True  # the run that asked can have invoked the graph again
         last_turn = self._store.history[self._start - 1].run_id
         return self._store.state.asked_in[interrupt_id] not in (last_turn, *self.run_ids)
 

@@ -74,6 +74,11 @@ class GraphState:
                 if any(channel == INTERRUPT for channel, _ in writes.values()):
                     yield namespace, newest
 
+    def waits_for(self, thread_id: str, interrupt_id: str) -> bool:
+        """Returns whether a node has raised an interrupt since the newest checkpoint of the outer graph."""
+        writes = self.writes.get((thread_id, "", self.newest_checkpoint(thread_id) or ""), {})
+        return any(interrupt_id in self._task_questions.get(task_id, ()) for task_id, _ in writes)
+
     def written(self, thread_id: str, namespace: str, channel: str) -> Iterator[Stored]:
         """Yields all that the nodes of a graph have written to a channel."""
         for id in self.checkpoints[thread_id, namespace]:

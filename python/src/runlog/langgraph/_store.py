@@ -6,12 +6,14 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from .._cluster._nodes import run_path
+from .._decisions import read_decisions
 from .._events import Json, step_record, to_bytes
 from .._steps._execution import Execution
 from ._answers import Answers, answers_in
 from ._chain import NAME, Chain, Chains, text_of
 from ._corrections import Correction, correction_events
 from ._format import Format, Operation
+from ._reviews import is_review
 from ._state import GraphState
 
 _JOINED_EVENTS, _JOINED_BYTES = 500, 1 << 17  # an append has room for these beside the largest record
@@ -72,6 +74,10 @@ class Store:
         """The outcomes of model calls that are stored with the next record. Any thread may add to the list."""
         self.own_runs = {execution.hold.run_id}
         """This run, and the failed runs that it retries. The history and the state have them all as this run."""
+        self.about_calls: set[str] = set()
+        """The interrupts in the run's `resume` that are about tool calls."""
+        self.replaced: Answers = {}
+        """The answers to those that another branch has raised. The graph does not get them."""
         self.invoking = False
         self.run_ids: list[str] = []
         """The runs on which the state builds."""
@@ -90,6 +96,8 @@ class Store:
             if self.chains:
                 return
             chains = await Chains.read(self.execution)
+            if self.execution.journal.has_answers:
+                await self._read_decisions()
             self.own_runs = chains.own_runs
             self._build(chain := chains.of_branch())
             may_answer_again = self.own_runs.isdisjoint(chain) and self.answers()
@@ -100,7 +108,7 @@ class Store:
     def answers(self) -> Answers:
         """Returns the answers that this run brings for the graph."""
         answers = answers_in((self.execution.journal.started or {}).get("input"))
-        return {id: answer for id, answer in answers.items() if id in self.state.asked_in}
+        return {id: answer for id, answer in answers.items() if id in self.state.asked_in and id not in self.replaced}
 
     def state_before(self, index: int) -> GraphState:
         """Returns the state before a change of the history."""
@@ -135,6 +143,12 @@ class Store:
         await asyncio.sleep(0)  # their tasks ask for the lock
         async with self._lock:
             pass
+
+    async def _read_decisions(self) -> None:
+        decisions, _ = await read_decisions(self.execution)
+        about_calls = [one for one in decisions if one.call_id or not one.asked or is_review(one.interrupt)]
+        self.about_calls = {one.id for one in about_calls}
+        self.replaced = {one.id: one.payload for one in about_calls if not one.is_in_branch}
 
     async def _commit(self, commit: _Commit) -> None:
         async with self._lock:

@@ -5,9 +5,9 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from .._call_ids import as_sent, logged_id
-from .._cluster._history import read_questions_before
 from .._cluster._nodes import run_path
 from .._consent import refuses, says
+from .._decisions import Decision, read_decisions
 from .._errors import RunlogError, StepFailed
 from .._events import Json, result_event
 from .._step import Step
@@ -117,26 +117,24 @@ class EarlierCalls:
 
     async def _read_questions(self, call_ids: list[str]) -> list[tuple[str | None, str]]:
         """Returns the call and the state of each question, the newest first. A reused id names its newest call."""
-        execution, hold, journal = self._execution, self._execution.hold, self._execution.journal
-        given = (journal.started or {})["input"]["resume"] if journal.has_answers else ()
-        answers, found = {one["interruptId"]: one for one in given}, []
-        before = await read_questions_before(execution.nodes, hold.thread_id, hold.first_run_id, hold.patience)
+        decisions, before = await read_decisions(self._execution)
+        answers, found = {one.id: one for one in decisions}, []
         for asked in reversed(before):
             named = logged_id(asked["interrupt"].get("toolCallId") or "")
             call_id = next((id for id in call_ids if named in (id, as_sent(id))), None)
             found.append((call_id, self._note_answer(call_id or "", asked, answers.pop(asked["interruptId"], None))))
         return found
 
-    def _note_answer(self, call_id: str, asked: Json, answer: Json | None) -> str:
+    def _note_answer(self, call_id: str, asked: Json, answer: Decision | None) -> str:
         """Returns the state of a question."""
         if not answer:
             return str(asked["status"]) if asked["status"] in ("pending", "expired") else "closed"
-        if answer.get("status") != "resolved":
+        if answer.is_cancel:
             return "cancelled"
-        if refuses(payload := answer.get("payload")):
+        if refuses(payload := answer.payload):
             self.refused.add(call_id)
             return "approved" if self._was_misread(call_id, payload) else "denied"
-        if not says(payload, True):
+        if not answer.approves:
             self.unclear.add(call_id)
         return "approved"
 

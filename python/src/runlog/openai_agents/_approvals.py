@@ -1,29 +1,29 @@
 """`needs_approval`. A run that asks stores the SDK's state and ends. The run with the answers continues there."""
 
+import functools
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from agents import Agent, RunResult, RunState, ToolApprovalItem
 
-from .._call_ids import logged_id, open_call_ids
-from .._cluster._nodes import thread_path
-from .._cluster._reading import read_step_records
+from .._call_ids import logged_id
 from .._context._changes import apply_changes, changes_between
 from .._context._snapshot import snapshot
 from .._context._values import Unstorable
+from .._decisions import Decision, outdated
 from .._errors import RunlogError
-from .._events import Json
+from .._events import Json, object_in
 from .._run import Run
 from .._step import Step
-from .._steps._execution import Execution
 from .._steps._function_task import perform
+from ._approved_calls import check_edit, check_performed, check_shown, is_due, result_of
+from ._discovery import team_of
 from ._late import LateMessages
 from ._layout import METADATA
+from ._paused import STEP, PausedTurn, PausedTurns
 from ._private import set_first_agent
 from ._state import directory_of, dump_state, load_state, paused_tools
-
-_STEP = "%approvals"
 
 
 class _Question(NamedTuple):
@@ -33,7 +33,7 @@ class _Question(NamedTuple):
     item: ToolApprovalItem
 
 
-class _Decision(NamedTuple):
+class _Verdict(NamedTuple):
     approved: bool
     always: bool = False
 
@@ -47,12 +47,10 @@ class Approvals:
         """After `answered`: the calls that have waited."""
         self.denied: set[str] = set()
         """Those that a person has rejected."""
-        self.has_approval = False
-        """Whether a person has approved one."""
         self.call_id = ""
         """One of the calls that have waited, with its id in the transcript."""
         self._before = snapshot(context)
-        self._answers = {answer["interruptId"]: answer for answer in run._input.get("resume") or ()}
+        self._decisions: dict[str, Decision] = {}
 
     async def ask(self, result: RunResult, metadata: Json) -> None:
         """Makes the run end as `waiting`, with one interrupt for each approval. Each gets `metadata`."""
@@ -65,7 +63,7 @@ class Approvals:
             value = {"agent": self._agent.name, "ids": ids, "state": dump_state(state), "late": self._late.placed}
             return value | self._changes()
 
-        await perform(self._execution, _STEP, store)
+        await perform(self._execution, STEP, store)
         for id, call_id, item in questions:
             call = {"agent": item.agent.name, "tool": item.name, "arguments": item.arguments}
             details: Json = {"toolCallId": call_id, "message": f"{item.name}({item.arguments})"}
@@ -74,57 +72,71 @@ class Approvals:
 
     async def answered(self) -> RunState[Any] | None:
         """Returns the state that this run's answers continue, with their decisions. It also restores the context."""
-        if not self._answers or not (value := await self._take()):
+        if not (turn := await self._take()):
             return None
-        self._restore(value)
-        self._late.placed, self.call_id = value["late"], value["call"]
-        state = await load_state(value["state"], self._agent, self._context)
+        self._restore(turn.value)
+        self._late.placed, self._decisions = turn.value["late"], turn.decisions
+        self.call_id = next(iter(turn.decisions.values())).call_id
+        state = await load_state(turn.value["state"], self._agent, self._context)
         questions = [*_questions_of(state)]
+        for id, call_id, item in questions:
+            if (decision := turn.decisions.get(id)) and decision.approves:
+                check_edit(decision, item)
+                if id == call_id:
+                    await check_shown(self._execution, decision, item)
         self.open_calls = {question.call_id for question in questions}
         # Older versions know an approval only by tool and call id. Two inner agents can have both in common.
         alike: defaultdict[object, list[_Question]] = defaultdict(list)
         for question in questions:
             alike[question.item.name, question.item.call_id].append(question)
         for group in alike.values():
-            decisions = [self._decision(question) for question in group]
-            if refusal := next((one for one in decisions if one and not one.approved), None):
+            verdicts = [self._verdict(question) for question in group]
+            if refusal := next((one for one in verdicts if one and not one.approved), None):
                 for question in group:
                     state.reject(question.item, always_reject=refusal.always)
                 self.denied |= {question.id for question in group if question.id == question.call_id}
-            elif all(decisions):
-                self.has_approval = True
+            elif all(verdicts):
                 for question in group:
-                    state.approve(question.item, always_approve=all(one and one.always for one in decisions))
+                    state.approve(question.item, always_approve=all(one and one.always for one in verdicts))
         return state
 
-    def _decision(self, question: _Question) -> _Decision | None:
-        decision = _decision_in(self._answers[question.id]) if question.id in self._answers else None
+    def must_go_back(self) -> bool:
+        """Returns whether an approved call needs the stored state, although the model has replied since then."""
+        due = [one for one in self._decisions.values() if is_due(self._execution, one)]
+        for decision in due:
+            if result_of(self._execution, decision):  # the model can have acted on this denial
+                raise outdated(decision.id)
+        return bool(due)
+
+    async def require_calls(self) -> None:
+        """Keeps the run from ending without the approved calls of the agent's tools. A later `invoke` can run them."""
+        decisions = [*self._decisions.values()]
+        for turn in await self._execution.shared(PausedTurns).left():
+            decisions += [one for one in turn.decisions.values() if self._has_tool_of(one)]
+        self._execution.last_checks += [functools.partial(check_performed, self._execution, one) for one in decisions]
+
+    def _has_tool_of(self, decision: Decision) -> bool:
+        name, team = object_in(object_in(decision.interrupt, "metadata"), METADATA).get("tool"), team_of(self._agent)
+        return any(agent.mcp_servers or any(tool.name == name for tool in agent.tools) for agent in team)
+
+    def _verdict(self, question: _Question) -> _Verdict | None:
+        verdict = _verdict_of(self._decisions[question.id]) if question.id in self._decisions else None
         earlier = self._execution.journal.earlier.tool(question.call_id)
-        if earlier and earlier.outcome and not (decision and decision.approved):
-            return _Decision(True)  # a failed run has begun the tool. Its step only returns what has happened there
-        return decision
+        if earlier and earlier.outcome and not (verdict and verdict.approved):
+            return _Verdict(True)  # a failed run has begun the tool. Its step only returns what has happened there
+        return verdict
 
-    async def _take(self) -> Json | None:
-        """The invocations share what the runs with the questions have stored. Each takes its own value."""
-        kept = self._execution.integrations
-        if Approvals not in kept:  # another invocation can be faster
-            kept.setdefault(Approvals, await _stored_for(self._execution))
-        values: list[Json] = kept[Approvals]
-        own = [value for value in values if value["agent"] == self._agent.name]
-        if not own:
+    async def _take(self) -> PausedTurn | None:
+        """Returns the agent's newest turn. The SDK continues only one state, so no older one may have a due call."""
+        turns = await self._execution.shared(PausedTurns).left()
+        if not (own := [turn for turn in turns if turn.value["agent"] == self._agent.name]):
             return None
-        self._reject_outdated([one for value in own if value["asker"] != own[0]["asker"] for one in value["answered"]])
-        values.remove(own[0])
-        return own[0]
-
-    def _reject_outdated(self, older: list[Json]) -> None:
-        """Raises if the run approves an open call of an older turn. The SDK continues only the state of one turn."""
-        open_calls = open_call_ids(self._execution.branch["messages"])
-        for interrupt in older:
-            if interrupt["toolCallId"] in open_calls and _approves(self._answers.get(interrupt["id"], {})):
+        for older in (one for turn in own if turn.asker != own[0].asker for one in turn.decisions.values()):
+            if is_due(self._execution, older):
                 cause = "The approved call cannot run, because this run also answers a later turn."
-                advice = f"Answer the interrupt {interrupt['id']} in a run of its own."
-                raise RunlogError("interrupt_outdated", f"{cause} {advice}")
+                raise RunlogError("interrupt_outdated", f"{cause} Answer the interrupt {older.id} in a run of its own.")
+        turns.remove(own[0])
+        return own[0]
 
     def _changes(self) -> Json:
         try:
@@ -156,42 +168,12 @@ def _questions_of(state: RunState[Any]) -> Iterator[_Question]:
     yield from inner
 
 
-def _approves(answer: Json) -> bool:
-    match answer:
-        case {"status": "resolved", "payload": True | {"approved": True}}:
-            return True
-    return False
-
-
-def _decision_in(answer: Json) -> _Decision:
-    match answer.get("payload"):
-        case _ if answer["status"] == "cancelled":
-            return _Decision(False)
+def _verdict_of(decision: Decision) -> _Verdict:
+    match decision.payload:
+        case _ if decision.is_cancel:
+            return _Verdict(False)
         case bool(approved):
-            return _Decision(approved)
-        case {"approved": True, "editedArgs": edited} if edited is not None:
-            raise ValueError("the OpenAI Agents SDK cannot edit the arguments of a call. Reject the call")
+            return _Verdict(approved)
         case {"approved": bool(approved), **rest}:
-            return _Decision(approved, rest.get("always") is True)
+            return _Verdict(approved, rest.get("always") is True)
     raise ValueError('the payload of an approval must be {"approved": true} or {"approved": false}')
-
-
-async def _stored_for(execution: Execution) -> list[Json]:
-    """Returns the values that were stored with the questions that a run answers.
-
-    Each gets the run that is its `asker`, its `answered` interrupts, and the `call` of one.
-    Those of the newest run come first. A question stays open if the user goes on without an answer.
-    """
-    nodes, hold = execution.nodes, execution.hold
-    thread = await nodes.read(thread_path(hold.thread_id), messages="false", limit=1, patience=hold.patience)
-    own_runs = (hold.run_id, hold.first_run_id)
-    answered = {one["interruptId"]: one for one in thread["interrupts"] if one.get("byRunId") in own_runs}
-    values = []
-    for asker in reversed(dict.fromkeys(one["runId"] for one in answered.values())):
-        records = await read_step_records(nodes, asker, hold.thread_id, answers=False, patience=hold.patience)
-        for record in (*(stored["event"] for stored in records.retried), *(row[3] for row in records.own)):
-            if record.get("step", "").rpartition("/")[2].startswith(f"{_STEP}#") and "value" in record:
-                own = [answered[id] for id in record["value"]["ids"] if id in answered]
-                origin = {"asker": asker, "answered": [one["interrupt"] for one in own if one["runId"] == asker]}
-                values += [record["value"] | origin | {"call": one["interrupt"]["toolCallId"]} for one in own[:1]]
-    return values

@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from .._call_ids import as_sent, provider_id
+from .._call_ids import as_sent, find_call, provider_id
 from .._cluster._history import read_branch
 from .._conversation import NOT_ANSWERED, readable, source_of
 from .._events import Json, has_summary
@@ -32,9 +32,8 @@ async def read_last_handoff(execution: Execution, messages: list[Json]) -> str |
 
 def after_call(messages: list[Json], call_id: str) -> list[Json]:
     """Returns the messages after the one with a call. The id is that of the thread's transcript."""
-    ids = [(at, call["id"]) for at, message in enumerate(messages) for call in message.get("toolCalls") or ()]
-    # A branch can have another addition to an id that was used again, or none.
-    found = [at for at, id in ids if id == call_id] or [at for at, id in ids if as_sent(id) == as_sent(call_id)]
+    call = find_call(messages, call_id)
+    found = [at for at, message in enumerate(messages) if call in (message.get("toolCalls") or ())]
     return messages[found[-1] + 1 :] if found else []
 
 

@@ -11,7 +11,6 @@ from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
 from .._attachments import attachments_of
-from .._call_ids import open_call_ids
 from .._conversation import LEFT_OUT, without_untrusted
 from .._events import needs_metadata
 from .._options import check_names, flag_of
@@ -95,8 +94,7 @@ async def invoke(
     approvals = Approvals(run, agent, context, late)
     if state := await approvals.answered():
         later = after_call(messages, approvals.call_id)
-        is_due = approvals.has_approval and approvals.call_id in open_call_ids(messages)
-        if any(message["role"] == "assistant" for message in later) and not is_due:  # a run has gone on from this state
+        if any(message["role"] == "assistant" for message in later) and not approvals.must_go_back():
             first, input = _named(agent, last_handoff(later), current_agent(state)), await history()
             late.placed = []
         else:
@@ -110,6 +108,7 @@ async def invoke(
     display.await_input_guardrails(len(guardrails))
     options["run_config"] = _preparing_input(copies.config(), display, late)
     result = await _run(run._execution, copies.agent(first), input, options, display)
+    await approvals.require_calls()
     if result.interruptions:
         await approvals.ask(result, needs)
     run._execution.return_as(result, lambda: to_jsonable_python(result.final_output, fallback=str))

@@ -1,0 +1,53 @@
+"""An approved call runs as it was shown, or the run fails. The SDK takes it from the state of the asking run."""
+
+from agents import ToolApprovalItem
+
+from .._call_ids import as_sent, find_call
+from .._decisions import Decision, outdated, shown_call, skipped
+from .._errors import RunlogError
+from .._events import Json, object_in, parse_object
+from .._steps._execution import Execution
+
+
+class _EditNotSupported(RunlogError, ValueError):
+    """It is a ValueError, like the error for any other wrong payload."""
+
+
+def result_of(execution: Execution, decision: Decision) -> Json | None:
+    """Returns the result that an earlier run has given to the call."""
+    messages = execution.branch["messages"]
+    call = find_call(messages, decision.call_id)
+    return call and next((one for one in reversed(messages) if one.get("toolCallId") == call["id"]), None)
+
+
+def is_due(execution: Execution, decision: Decision) -> bool:
+    """Returns whether a call is approved, and has no result but a denial."""
+    result = result_of(execution, decision)
+    return decision.approves and (not result or "denied" in object_in(result, "metadata"))
+
+
+def check_edit(decision: Decision, item: ToolApprovalItem) -> None:
+    """Raises if an approver has changed the arguments."""
+    edited = decision.payload.get("editedArgs") if isinstance(decision.payload, dict) else None
+    if edited is not None and edited != _arguments(item.arguments):
+        cause = f"The decision about the interrupt {decision.id} has editedArgs, which the OpenAI Agents SDK"
+        raise _EditNotSupported("edit_not_supported", f"{cause} cannot apply. Approve the call as it is, or deny it.")
+
+
+async def check_shown(execution: Execution, decision: Decision, item: ToolApprovalItem) -> None:
+    """Raises if the approver has seen another call. A snapshot can change it before a run asks again."""
+    shown = await shown_call(execution, decision)
+    if shown and (shown["name"], _arguments(shown["arguments"])) != (item.name, _arguments(item.arguments)):
+        raise outdated(decision.id)
+
+
+def check_performed(execution: Execution, decision: Decision) -> None:
+    """Fails a run at its end if an approved call has no step, no result and no new interrupt."""
+    handled = execution.begun_calls | {id for id, has_result in execution.calls.items() if has_result}
+    handled |= {note["interrupt"].get("toolCallId") for note in execution.notes if "interrupt" in note}
+    if is_due(execution, decision) and handled.isdisjoint({decision.call_id, as_sent(decision.call_id)}):
+        execution.fail(skipped(decision.id, "Invoke the agent that has asked, with the same name and tools."))
+
+
+def _arguments(text: str | None) -> object:
+    return text if (value := parse_object(text or "{}")) is None else value

@@ -1,0 +1,103 @@
+"""A graph runs an approved call as it was shown, or its run fails."""
+
+import json
+import uuid
+from typing import Any
+
+import pytest
+from graphs import Model, chat, runs, sequence
+from langchain.agents import create_agent
+from langchain.agents.middleware import HumanInTheLoopMiddleware, wrap_tool_call
+from langchain_core.messages import AIMessageChunk, BaseMessage
+from langchain_core.outputs import ChatGenerationChunk
+from langchain_core.tools import tool
+from langgraph.prebuilt import ToolNode
+from langgraph.types import interrupt
+
+import ledger
+import runlog
+from random_approvals import SEEDS, Chat, Shop, approve_after_a_regenerate
+from runlog.langgraph import durable_tools, invoke
+from stage import Stage
+
+
+class Clerk(Model):
+    shop: Any
+
+    async def _astream(self, messages: list[BaseMessage], *_: Any, **__: Any) -> Any:
+        amounts = await self.shop.calls_for(messages[-1].text)
+        calls = [{"id": id, "name": "refund", "args": {"euros": euros}} for id, euros in amounts.items()]
+        yield ChatGenerationChunk(message=AIMessageChunk(str(uuid.uuid4()), tool_calls=calls))
+
+
+class InTheTool(Shop):
+    async def agent(self, run: runlog.Run) -> None:
+        @tool
+        async def refund(euros: int) -> str:
+            """Refunds, if a person agrees."""
+            decision = interrupt("Pay?") or {"approved": False}
+            return await self.pay(**decision.get("editedArgs", {"euros": euros})) if decision["approved"] else "denied"
+
+        await invoke(run, chat(Clerk(shop=self), ToolNode([refund], awrap_tool_call=durable_tools())))
+
+
+class WithMiddleware(Shop):
+    most_calls = 1  # the calls of a reply share one interrupt
+
+    async def agent(self, run: runlog.Run) -> None:
+        @tool
+        async def refund(euros: int) -> str:
+            """Refunds."""
+            return await self.pay(euros)
+
+        middleware = [HumanInTheLoopMiddleware({"refund": True}), wrap_tool_call(durable_tools())]
+        await invoke(run, create_agent(Clerk(shop=self), [refund], middleware=middleware))
+
+    def payload(self, approved: bool, euros: int | None = None) -> Any:
+        edit = {"type": "edit", "edited_action": {"name": "refund", "args": {"euros": euros}}}
+        return {"decisions": [edit if euros else {"type": "approve" if approved else "reject"}]}
+
+    def shown(self, listed: dict[str, Any]) -> int:
+        return json.loads(listed["interrupt"]["message"])["action_requests"][0]["args"]["euros"]
+
+
+both_kinds = pytest.mark.parametrize("kind", [InTheTool, WithMiddleware])
+
+
+@both_kinds
+@pytest.mark.parametrize("seed", SEEDS)
+async def test_random_actions(stage: Stage, kind: type[Shop], seed: int) -> None:
+    await Chat(kind(stage, reuses_ids=seed % 3 == 2), seed).play()
+
+
+@both_kinds
+@pytest.mark.short
+async def test_a_replaced_call_never_runs(stage: Stage, kind: type[Shop]) -> None:
+    await approve_after_a_regenerate(kind(stage))
+
+
+@both_kinds
+async def test_a_graph_without_the_node_that_asked_does_not_start(stage: Stage, kind: type[Shop]) -> None:
+    [request] = await (shop := kind(stage)).ask()
+    other = runs(sequence(lambda _: ledger.note("other")))
+    outcome = await stage.turn(other, {"resume": [shop.decision(request)]}, "failed")
+    assert (outcome.error.code, ledger.entries()) == ("approved_call_skipped", [])
+    assert (await shop.decide(request), shop.paid) == ("completed", [1])
+
+
+async def test_the_run_that_asked_has_closed_the_call_itself(stage: Stage) -> None:
+    async def twice(run: runlog.Run) -> None:
+        await shop.agent(run)
+        await shop.agent(run)
+
+    shop = InTheTool(stage)
+    await stage.turn(twice, "Refund", "waiting")
+    assert (await shop.decide(*await shop.listed()), shop.paid) == ("interrupt_outdated", [])
+
+
+@both_kinds
+async def test_a_new_call_with_the_id_of_a_stopped_one_runs(stage: Stage, kind: type[Shop]) -> None:
+    [request] = await (shop := kind(stage, reuses_ids=True)).ask()
+    await shop.decide(request, trouble="stop at tool")
+    await shop.decide(request, "deny", text="Refund more")
+    assert (await shop.decide(*await shop.listed()), shop.paid) == ("completed", [2])

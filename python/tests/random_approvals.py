@@ -1,0 +1,224 @@
+"""Customers and staff do random things in a chat whose refunds need an approval.
+
+Each call has its own amount. The judge compares what staff have seen with the arguments that the tool got.
+RUNLOG_APPROVALS is the number of seeds.
+"""
+
+import asyncio
+import itertools
+import json
+import os
+import random
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any
+
+import runlog
+from stage import Stage, question
+
+SEEDS = range(int(os.environ.get("RUNLOG_APPROVALS", "3")))
+ACTIONS = 16
+EDIT = 1000
+"""An approver adds this to an amount."""
+REWRITTEN = 900
+"""A snapshot gives calls this amount."""
+
+
+@dataclass(frozen=True)
+class Request:
+    """An interrupt as staff see it."""
+
+    id: str
+    asker: str
+    euros: int
+
+
+class Shop:
+    """A subclass has the agent. Its model calls `calls_for`, and its tool `pay`."""
+
+    follows_edits = True
+    """Otherwise a run with an edit must fail."""
+    most_calls = 2
+
+    def __init__(self, stage: Stage, *, reuses_ids: bool = False) -> None:
+        self.stage, self.reuses_ids = stage, reuses_ids
+        self.paid: list[int] = []
+        self.cut_off: list[int] = []
+        self._amounts, self._trouble = itertools.count(1), ""
+        self._hangs = asyncio.Event()
+
+    async def agent(self, run: runlog.Run) -> None:
+        raise NotImplementedError
+
+    def payload(self, approved: bool, euros: int | None = None) -> Any:
+        return {"approved": approved} | ({"editedArgs": {"euros": euros}} if euros else {})
+
+    def shown(self, listed: dict[str, Any]) -> int:
+        return json.loads(listed["toolCall"]["arguments"])["euros"]
+
+    async def calls_for(self, text: str) -> dict[str, int]:
+        """Returns the amounts that the model refunds after a message, by the ids of their calls."""
+        await self._reach("model")
+        amounts = [next(self._amounts) for _ in range(text.count("Refund"))]
+        return {f"call-{at if self.reuses_ids else euros}": euros for at, euros in enumerate(amounts)}
+
+    async def pay(self, euros: int) -> str:
+        if self._trouble == "stop at tool":
+            self.cut_off.append(euros % EDIT)
+        await self._reach("tool")
+        self.paid.append(euros)
+        return f"paid {euros}"
+
+    async def listed(self) -> list[Request]:
+        """Returns the open requests, the newest first."""
+        rows = self.stage.log.interrupts(thread_id=self.stage.thread_id)
+        return [Request(row["interruptId"], row["runId"], self.shown(row)) async for row in rows]
+
+    def decision(self, request: Request, verb: str = "approve") -> dict[str, Any]:
+        payload = self.payload(verb != "deny", request.euros + EDIT if verb == "edit" else None)
+        content = {"status": "cancelled"} if verb == "cancel" else {"status": "resolved", "payload": payload}
+        return {"interruptId": request.id, "metadata": {"runlog.askedBy": request.asker}, **content}
+
+    async def ask(self, text: str = "Refund", **place: Any) -> list[Request]:
+        await self.send(question(text), **place)
+        return await self.listed()
+
+    async def decide(self, request: Request, verb: str = "approve", trouble: str = "", text: str = "") -> str:
+        outcome = await self.send(
+            {"resume": [self.decision(request, verb)]} | (question(text) if text else {}), trouble
+        )
+        return await self.end_of(outcome)
+
+    async def end_of(self, outcome: runlog.Outcome) -> str:
+        """Returns the code of the error that readers get, or else the status."""
+        return (await self.stage.log.run(outcome.run_id)).get("error", {}).get("code", outcome.status)
+
+    async def send(self, input: dict[str, Any], trouble: str = "", **place: Any) -> runlog.Outcome:
+        return await self.host(await self.stage.ask(input, **place), trouble)
+
+    async def host(self, run_id: str, trouble: str = "") -> runlog.Outcome:
+        """`trouble` is a `failure`, a `stop` or a `takeover` at a point."""
+
+        async def agent(run: runlog.Run) -> None:
+            await self._reach("start")
+            await self.agent(run)
+            await self._reach("end")
+
+        self._trouble, self._hangs = trouble, (hangs := asyncio.Event())
+        host = asyncio.create_task(self.stage.log.record(agent, run_id=run_id, wait=60))
+        host.add_done_callback(lambda _: hangs.set())
+        await hangs.wait()
+        if not host.done() and trouble.startswith("takeover"):
+            host.cancel()
+            await asyncio.wait([host])
+            return await self.host(run_id)
+        if not host.done():
+            await self.stage.log.cancel(run_id)
+        return await host
+
+    async def rewrite(self, euros: int | None) -> str:
+        """Another server stores a snapshot in which the open calls have another amount, or are missing."""
+        messages = (await self.stage.log.history(self.stage.thread_id))["messages"]
+        answered = {one.get("toolCallId") for one in messages}
+        for calls in (one.get("toolCalls", []) for one in messages):
+            for call in [call for call in calls if call["id"] not in answered]:
+                call["function"]["arguments"] = json.dumps({"euros": euros})
+                if not euros:
+                    calls.remove(call)
+        snapshot = {"type": "MESSAGES_SNAPSHOT", "messages": messages}
+        return (await self.stage.turn(lambda run: run.step("rewrite", lambda step: step.emit(snapshot)), {})).run_id
+
+    async def _reach(self, point: str) -> None:
+        if self._trouble == f"failure at {point}":
+            raise PermissionError("down")
+        if self._trouble.endswith(f" at {point}"):
+            self._hangs.set()
+            await asyncio.Event().wait()
+
+
+class Chat:
+    """Draws the actions, and judges each run."""
+
+    TROUBLES = (
+        *(f"failure at {point}" for point in ("start", "model", "end")),
+        *(f"takeover at {point}" for point in ("tool", "model", "end")),
+        *["stop at tool"] * 2,
+        *[""] * 8,
+    )
+
+    def __init__(self, shop: Shop, seed: int) -> None:
+        self._shop, self._chance = shop, random.Random(seed)
+        self._branch: list[str] = []
+        self._newest = ""  # the last run whose agent has reached its end
+
+    async def play(self) -> None:
+        for _ in range(ACTIONS):
+            listed, before = await self._shop.listed(), [*self._shop.paid]
+            if listed and self._chance.random() < 0.65:
+                await self._decide(listed)
+            else:
+                await self._go_on()
+                assert self._shop.paid == before
+
+    async def _go_on(self) -> None:
+        chance, shop, place = self._chance, self._shop, {}
+        action = chance.choice(["ask"] * 4 + ["chat", "replace", "replace", "rewrite"]) if self._branch else "ask"
+        if action == "replace":
+            del self._branch[-chance.randint(1, 2) :]
+            place = {"parent_run_id": self._branch[-1]} if self._branch else {"new_branch": True}
+        if action == "rewrite":
+            self._newest = await shop.rewrite(chance.choice([None, REWRITTEN]))
+        else:
+            text = "Hello" if action == "chat" else "Refund " * chance.randint(1, shop.most_calls)
+            outcome = await shop.send(question(text), **place)
+            assert outcome.status == ("completed" if action == "chat" else "waiting"), outcome.error
+            self._newest = outcome.run_id
+        self._branch.append(self._newest)
+        print(action, len(self._branch), [one.euros for one in await shop.listed()])
+
+    async def _decide(self, listed: list[Request]) -> None:
+        chance, shop, before = self._chance, self._shop, len(self._shop.paid)
+        chosen = chance.choice([listed[:1], listed[:1], listed[:2], [chance.choice(listed)]])
+        verbs = {one: chance.choice(["approve"] * 4 + ["edit", "edit", "deny", "cancel"]) for one in chosen}
+        text, trouble = chance.choice(["", "", "", "Yes, thanks", "Refund more"]), chance.choice(self.TROUBLES)
+        input = {"resume": [shop.decision(*one) for one in verbs.items()]} | (question(text) if text else {})
+        print({one.euros: verb for one, verb in verbs.items()}, repr(text), trouble)
+        try:
+            outcome = await shop.send(input, trouble)
+        except runlog.RunlogError as error:
+            if error.code != "interrupt_not_pending" or self._are_newest(chosen):
+                raise
+            return
+        self._branch.append(outcome.run_id)
+        print("   ", outcome.status, outcome.error, shop.paid[before:], [one.euros for one in await shop.listed()])
+        await self._judge(verbs, outcome, shop.paid[before:])
+        if outcome.status in ("completed", "waiting") or trouble == "failure at end":
+            self._newest = outcome.run_id
+
+    async def _judge(self, verbs: dict[Request, str], outcome: runlog.Outcome, paid: list[int]) -> None:
+        shop, approved = self._shop, [one for one, verb in verbs.items() if verb in ("approve", "edit")]
+        allowed = [one.euros + EDIT * (verbs[one] == "edit") for one in approved if one.asker in self._branch]
+        settled = [euros % EDIT for euros in shop.paid]
+        assert set(paid) <= set(allowed), "nobody has approved this"
+        assert len(settled) == len(set(settled)), "a call was paid twice"
+        if outcome.status in ("completed", "waiting"):
+            assert {one.euros for one in approved} <= {*settled, *shop.cut_off}, "an approved call was skipped"
+            return
+        assert set(verbs) <= set(await shop.listed()), "a request has not reopened as it was"
+        if outcome.status == "failed" and "down" not in str(outcome.error):
+            assert paid == []
+            if shop.follows_edits or "edit" not in verbs.values():
+                assert await shop.end_of(outcome) == "interrupt_outdated", outcome
+                assert not self._are_newest(verbs), "a correct decision has failed"
+
+    def _are_newest(self, requests: Iterable[Request]) -> bool:
+        return all(one.asker == self._newest and one.euros != REWRITTEN for one in requests)
+
+
+async def approve_after_a_regenerate(shop: Shop) -> None:
+    """The replaced call fails. The cancel that its error advises leaves the replacement open."""
+    await shop.ask()
+    new, old = await shop.ask(new_branch=True)
+    assert (await shop.decide(old), shop.paid) == ("interrupt_outdated", [])
+    assert await shop.decide(old, "cancel") == "completed"
+    assert (await shop.decide(new, text="Yes, thanks"), shop.paid) == ("completed", [new.euros])
