@@ -14,6 +14,7 @@ commits=(
   [11]=e089cd4c
   [12]=56c10766
   [13]=e8ab2fd2
+  [14]=5ad7ccf2
 )
 
 fail() {
