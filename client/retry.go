@@ -21,6 +21,8 @@ func (c *Client) Retry(ctx context.Context, id event.RunID) (CreatedRun, error) 
 
 // ForceRetry is like [Client.Retry]. It also accepts a run whose earlier work may have been undone: by a step that began
 // after its failure, or by a deferred child. The steps that have finished keep their results all the same.
+//
+// It passes later runs that have ended without a step, a child, a tool call or a reply: see [CreatedRun.PassedRunIDs].
 func (c *Client) ForceRetry(ctx context.Context, id event.RunID) (CreatedRun, error) {
 	return c.sendRetry(ctx, id, event.LevelEndings, "a forced retry", []byte(`{"force":true}`))
 }

@@ -92,6 +92,8 @@ type CreatedRun struct {
 	Token   Token `json:"-"`
 	// SkippedMs is as in [ClaimedRun]. It is set only if the call has acquired the lease.
 	SkippedMs *int64 `json:"skippedMs,omitempty"`
+	// PassedRunIDs has the later runs that a forced retry has passed. The retry does not get their messages, so send them again.
+	PassedRunIDs []event.RunID `json:"passedRunIds,omitempty"`
 }
 
 // CreateRun creates a run. If the run already exists in the same thread, CreateRun returns it, and acquires its

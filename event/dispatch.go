@@ -55,6 +55,7 @@ const (
 	TurnCome    Turn = 0 // the run has had its turn, or was never queued
 	TurnQueued  Turn = 1 // it waits for older runs
 	TurnSkipped Turn = 2 // it was cancelled before its turn, another run has taken its messages, or it was deferred in vain
+	TurnPassed  Turn = 3 // it has had its turn, and is one of [RetryNote.Passed]
 )
 
 // Dispatch is what the cluster keeps about a run to decide which host gets it, and when. Most runs have the zero value,
@@ -131,7 +132,10 @@ func (d *Dispatch) AwaitStart(now Time) Await {
 }
 
 // Unheard reports whether the run is queued or was skipped. Then its messages are in no history.
-func (d *Dispatch) Unheard() bool { return d != nil && d.Turn != TurnCome }
+func (d *Dispatch) Unheard() bool { return d != nil && (d.Turn == TurnQueued || d.Turn == TurnSkipped) }
+
+// Passed reports whether the retry of an earlier run has passed this one. Then its messages are not on the retry's branch.
+func (d *Dispatch) Passed() bool { return d != nil && d.Turn == TurnPassed }
 
 // Wait returns what an open run without a host waits for. It knows neither pauses nor whether the run's limit is reached.
 func (d *Dispatch) Wait() Wait {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"strings"
+
+	"github.com/runlog/runlog/event/scan"
 )
 
 // RetriedSteps is what a retry continues from the failed runs before it. Its host treats the records as those of an earlier
@@ -114,7 +116,10 @@ func (e *NotRetryable) explanation() string {
 	case RetryStatus:
 		return "only a failed or lost run can be retried"
 	case RetryMovedOn:
-		return "the thread has gone on after this run"
+		if e.Step != "" {
+			return "the thread has gone on after this run, and a child of the step " + e.Step + " is deleted or may be forgotten"
+		}
+		return "the thread has gone on after this run; force passes only runs that have ended without a step, a child, a tool call or a reply"
 	case RetryNoSteps:
 		return "the run has called tools without steps, so a retry would repeat their effects"
 	case RetryOlderHost:
@@ -140,7 +145,26 @@ type RetryNote struct {
 	// From names a top-level step. The retry gets what a takeover at its first begin would have got. It needs [LevelLifetimes].
 	// Calls then has an id once for each call with that id.
 	From string `json:"from,omitempty"`
+	// MayPass lets the plan of a forced retry pass later runs. It needs [LevelIdleRuns].
+	MayPass bool `json:"-"`
+	// Passed has the later runs of the thread that have ended without a step, a child, a tool call or a reply, the oldest first.
+	Passed []RunID `json:"passed,omitempty"`
 }
+
+// MaxPassedRuns limits [RetryNote.Passed].
+const MaxPassedRuns = 1000
+
+// PassedBy returns [RetryNote.Passed] from the RUN_STARTED of a retry.
+func PassedBy(started []byte) (runs []RunID) {
+	list := scan.Elements(scan.Member(scan.Member(scan.Member(started, "metadata"), RetryKey), "passed"))
+	for id, ok := list.Next(); ok && scan.IsString(id); id, ok = list.Next() {
+		runs = append(runs, RunID(scan.Text(id[1:len(id)-1])))
+	}
+	return runs
+}
+
+// DeferredCopy returns the call with which a retry defers a child of the failed run again.
+func DeferredCopy(retry, child RunID) CallID { return CallOf(string(retry) + "\x00" + string(child)) }
 
 // Leftover has the ids of the messages and calls that a failed run has left unfinished, or has made after [RetryNote.From]. Its JSON is stored.
 type Leftover struct {
@@ -153,6 +177,7 @@ type RetryPlan struct {
 	// Input is that of the first run, without the messages, which the conversation has already. It can be nil.
 	Input    json.RawMessage
 	Leftover Leftover
+	Passed   []RunID
 }
 
 func decodeAcquireAnyLease(w *wire) Command {

@@ -58,6 +58,11 @@ func situations(t tb) []situation {
 	for i := range 20 {
 		openMessages = append(openMessages, fmt.Sprintf(`{"type":"TEXT_MESSAGE_START","messageId":"%d%s"}`, i, strings.Repeat("m", event.MaxClosingAtOnce/20)))
 	}
+	failedJob := slices.Concat(running, commands{write("main", failed)})
+	passing := event.CreateRun{
+		Run: "retry", Thread: "t", Parent: "main", Retry: true, Force: true,
+		Started: ptr(ev(t, `{"type":"RUN_STARTED","metadata":{"runlog.retry":{"passed":["idle"]}}}`)),
+	}
 	const startsCall = `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"pay"}`
 	const asksAboutCall = `{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","reason":"r","toolCallId":"c"}]}}`
 	laterTurn := commands{batch(t, "asker", inThread("asker"), startsCall, asksAboutCall), event.CreateRun{Run: "later", Thread: "t", Started: begins}}
@@ -294,6 +299,18 @@ func situations(t tb) []situation {
 			event.CreateRun{Run: "retry", Thread: "t", Parent: "answer", Retry: true, Started: approves("q")},
 		}),
 		want: "waits for host", since: event.LevelEndings, before: event.CodeInterruptNotPending,
+	}, {
+		name:     "a forced retry passes the idle run that it names",
+		commands: slices.Concat(failedJob, commands{batch(t, "idle", inThread("idle"), finished), passing}),
+		want:     "waits for host", since: event.LevelIdleRuns, before: event.CodeNotRetryable,
+	}, {
+		name:     "a run ends after a forced retry was planned",
+		commands: slices.Concat(failedJob, commands{batch(t, "idle", inThread("idle"), finished), batch(t, "next", inThread("next"), finished), passing}),
+		want:     event.CodeNotRetryable,
+	}, {
+		name:     "an idle run is deleted after a forced retry was planned",
+		commands: slices.Concat(failedJob, commands{batch(t, "idle", inThread("idle"), finished), event.DeleteRun{Run: "idle"}, passing}),
+		want:     event.CodeNotRetryable,
 	}, {
 		name: "a user answers a call that a writer has given to another agent",
 		commands: slices.Concat(childAsks, commands{

@@ -21,7 +21,7 @@ type retryCmd struct {
 	Caller event.RunID  `type:"word" help:"Only the children of this run. The other filters skip children, because the retry of a caller continues them." env:"-" file:"-" placeholder:"RUN"`
 	cli.Selection
 	From   *string `help:"Also run this step again, and all that came after it. runlog steps shows the names, such as model#2." env:"-" file:"-" placeholder:"STEP"`
-	Force  bool    `help:"Also retry runs whose work a later step or a deferred child may have undone. Finished steps keep their results, except those after --from." env:"-" file:"-"`
+	Force  bool    `help:"Also retry runs whose work a later step or a deferred child may have undone. Finished steps keep their results, except those after --from. Also pass later runs that have done nothing." env:"-" file:"-"`
 	Output string  `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
 
@@ -29,10 +29,11 @@ type retryCmd struct {
 type retried struct {
 	RunID event.RunID `json:"runId"`
 	// Outcome is "retried", "exists", "refused" or "selected".
-	Outcome string      `json:"outcome"`
-	Retry   event.RunID `json:"retryRunId,omitempty"`
-	Reason  string      `json:"reason,omitempty"`
-	Detail  string      `json:"detail,omitempty"`
+	Outcome string        `json:"outcome"`
+	Retry   event.RunID   `json:"retryRunId,omitempty"`
+	Passed  []event.RunID `json:"passedRunIds,omitempty"`
+	Reason  string        `json:"reason,omitempty"`
+	Detail  string        `json:"detail,omitempty"`
 }
 
 // Run retries the runs one after another. A refusal is a failure only for a run that the user has named.
@@ -129,9 +130,9 @@ func (c *retryCmd) retry(ctx context.Context, cl *client.Client, id event.RunID)
 		return retried{RunID: id, Outcome: "refused", Reason: p.Code, Detail: p.Error()}, nil
 	}
 	if run.Created {
-		return retried{RunID: id, Outcome: "retried", Retry: run.RunID}, err
+		return retried{RunID: id, Outcome: "retried", Retry: run.RunID, Passed: run.PassedRunIDs}, err
 	}
-	return retried{RunID: id, Outcome: "exists", Retry: run.RunID}, err
+	return retried{RunID: id, Outcome: "exists", Retry: run.RunID, Passed: run.PassedRunIDs}, err
 }
 
 func (c *retryCmd) send(ctx context.Context, cl *client.Client, id event.RunID) (client.CreatedRun, error) {
@@ -157,6 +158,10 @@ func (c *retryCmd) print(t *cli.Terminal, r retried) error {
 	case "refused":
 		line += ": refused: " + r.Detail
 	}
-	_, err := fmt.Fprintln(t.Out, cli.OneLine(line))
+	text := cli.OneLine(line)
+	for _, id := range r.Passed {
+		text += "\n  passed " + cli.OneLine(string(id)) + ": send its message again"
+	}
+	_, err := fmt.Fprintln(t.Out, text)
 	return err
 }

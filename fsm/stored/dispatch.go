@@ -10,7 +10,7 @@ import (
 //
 // Layout: agent str; limit: key str, max uvarint; startAt varint; it waits: until varint, message flag, calls flag; place
 // u8 (0 taken, 1 yielded, 2 wanted, 3 left); taken by str; caller str; order of its newest child uvarint; turn u8 (0 come,
-// 1 queued, 2 skipped); if queued, the sid of the newest run whose question was open at its creation; first event under a
+// 1 queued, 2 skipped, 3 passed); if queued, the sid of the newest run whose question was open at its creation; first event under a
 // later lease flag; taken over by a claim u8 (0 no, 1 yes, 2 yes, followed by late deaths, steps owed and deaths in the
 // streak as uvarint, and the time of the last takeover varint); has step records flag; deaths, deaths that count, suspects
 // at once: uvarint each.
@@ -51,7 +51,7 @@ func decodeDispatch(d *Decoder) *event.Dispatch {
 	switch v.Turn {
 	case event.TurnQueued:
 		copy(v.NewestAsker[:], d.Take(16))
-	case event.TurnCome, event.TurnSkipped:
+	case event.TurnCome, event.TurnSkipped, event.TurnPassed:
 	default:
 		d.Fail()
 	}

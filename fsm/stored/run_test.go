@@ -22,7 +22,7 @@ func TestHeadRoundTrip(t *testing.T) {
 			}
 			d.Priority = rapid.SampledFrom(append([]event.Priority{""}, priorities...)).Draw(t, "priority")
 			d.CallerStatus = rapid.SampledFrom([]event.Status{"", event.StatusCompleted, event.StatusLost}).Draw(t, "caller")
-			if d.Turn = rapid.SampledFrom([]event.Turn{event.TurnCome, event.TurnQueued, event.TurnSkipped}).Draw(t, "turn"); d.Turn != event.TurnQueued {
+			if d.Turn = rapid.SampledFrom([]event.Turn{event.TurnCome, event.TurnQueued, event.TurnSkipped, event.TurnPassed}).Draw(t, "turn"); d.Turn != event.TurnQueued {
 				d.NewestAsker = StreamID{}
 			}
 		}

@@ -23,6 +23,8 @@ type createdRun struct {
 	*event.Run
 	Created   bool   `json:"created"`
 	SkippedMs *int64 `json:"skippedMs,omitempty"`
+	// PassedRunIDs is [event.RetryNote.Passed].
+	PassedRunIDs []event.RunID `json:"passedRunIds,omitempty"`
 }
 
 // createRun is POST /v1/runs. It creates a run, or finds the existing run with that id, or acquires it.
@@ -55,7 +57,7 @@ func (api *API) createRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	return api.answerCreation(c, res)
+	return api.answerCreation(c, res, nil)
 }
 
 // create proposes the run that a request object describes.
@@ -89,7 +91,7 @@ func (api *API) asker(ctx context.Context, thread event.ThreadID, interruptID st
 }
 
 // answerCreation answers with the run that a command has created or found.
-func (api *API) answerCreation(c *gin.Context, res event.Result) error {
+func (api *API) answerCreation(c *gin.Context, res event.Result, passed []event.RunID) error {
 	status := http.StatusOK
 	if res.Created {
 		status = http.StatusCreated
@@ -101,7 +103,7 @@ func (api *API) answerCreation(c *gin.Context, res event.Result) error {
 		}
 		c.Writer.Header().Set("Location", "/v1/runs/"+url.PathEscape(string(run.RunID)))
 		api.Leases.Show(run)
-		return createdRun{run, res.Created, api.Leases.Skipped(run)}, nil
+		return createdRun{run, res.Created, api.Leases.Skipped(run), passed}, nil
 	})
 }
 

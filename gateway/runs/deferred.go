@@ -53,7 +53,7 @@ func addCopy(ctx context.Context, reader ChildReader, retry *event.CreateRun, ch
 	if err != nil {
 		return err
 	}
-	thread := event.CallOf(string(retry.Run) + "\x00" + string(child.RunID)).Thread(retry.Thread)
+	thread := event.DeferredCopy(retry.Run, child.RunID).Thread(retry.Thread)
 	started, err := Started(&event.CreateRun{Run: event.RunID(thread), Thread: thread}, input)
 	if err != nil {
 		return err

@@ -51,6 +51,7 @@ func (api *API) retryRun(c *gin.Context) error {
 	if (note.Forced || note.From != "") && noWriter != nil {
 		return noWriter
 	}
+	note.MayPass = note.Forced && api.State.Runs.Roster().Level >= event.LevelIdleRuns
 	cmd, err := retryWith(ctx, api.State, api.Reader, api.Folds, &failed, note)
 	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok && noWriter != nil {
 		refusal.Step, refusal.ChildRunID = "", ""
@@ -59,13 +60,14 @@ func (api *API) retryRun(c *gin.Context) error {
 		return err
 	}
 	res, err := api.Log.Write(c, cmd)
-	if err == nil && note.From != "" && !res.Created {
-		err = api.checkSameStep(ctx, res, note.From)
+	started := cmd.Started.Raw
+	if err == nil && !res.Created {
+		started, err = api.startOfFound(ctx, res, note.From)
 	}
 	if err != nil {
 		return err
 	}
-	return api.answerCreation(c, res)
+	return api.answerCreation(c, res, event.PassedBy(started))
 }
 
 // maxFromBytes limits the name of the step from which a retry begins.
@@ -84,20 +86,24 @@ func readRetry(c *gin.Context) (note event.RetryNote, err error) {
 	return note, o.Err
 }
 
-// checkSameStep refuses a request if the retry that it has found is not from the same step.
-func (api *API) checkSameStep(ctx context.Context, found event.Result, from string) error {
+// startOfFound returns the RUN_STARTED of a retry that existed before the request. It refuses a request from another step.
+func (api *API) startOfFound(ctx context.Context, found event.Result, from string) ([]byte, error) {
 	if err := api.State.Reach(ctx, found.Index); err != nil {
-		return err
+		return nil, err
 	}
 	page, err := api.Reader.Records(ctx, found.Run.RunID, 0, 1, 1)
-	if err == nil && gjson.GetBytes(page.Records[0].Raw, "metadata."+gjson.Escape(event.RetryKey)+".from").Str != from {
-		return &event.NotRetryable{Reason: event.RetryMovedOn}
+	if err != nil {
+		return nil, err
 	}
-	return err
+	started := page.Records[0].Raw
+	if from != "" && gjson.GetBytes(started, "metadata."+gjson.Escape(event.RetryKey)+".from").Str != from {
+		return nil, &event.NotRetryable{Reason: event.RetryMovedOn}
+	}
+	return started, nil
 }
 
 // Retry returns the command that continues a failed run. The new id has the same prefix as that of the failed run, so the
-// same grants cover it.
+// same grants cover it. It passes no later run, because nobody would learn which messages to send again.
 func Retry(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
 	return retryWith(ctx, state, planner, folds, failed, event.RetryNote{Forced: force})
 }
@@ -123,7 +129,7 @@ func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, 
 		return cmd, err
 	}
 	free()
-	note.Leftover = plan.Leftover
+	note.Leftover, note.Passed = plan.Leftover, plan.Passed
 	metadata, err := json.Marshal(map[string]event.RetryNote{event.RetryKey: note})
 	if err == nil {
 		cmd.Started, err = startedWith(&cmd, plan.Input, metadata)

@@ -26,6 +26,7 @@ type mark struct {
 	behindCut bool // it only counts as an attempt
 
 	// These are of an outcome.
+	null   bool      // its value is null
 	empty  bool      // its value is null or [], as that of a wait whose time is over
 	thrown exception // of a failure
 }
@@ -49,7 +50,8 @@ func parseMark(run *Run, content []byte, at event.Offset) *mark {
 		m.once = string(scan.Member(content, "once")) == "true"
 	case success:
 		value := scan.Member(content, "value")
-		m.empty = string(value) == "null" || string(value) == "[]"
+		m.null = string(value) == "null"
+		m.empty = m.null || string(value) == "[]"
 	case failure:
 		m.thrown = exception{text: textOf(content, "error"), by: namesOf(content)}
 	}

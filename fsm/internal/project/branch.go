@@ -107,7 +107,8 @@ func chainTo(runs []*state.RunRead, head event.RunID, branch bool) (chain []*sta
 }
 
 // inTurnOrder returns the runs of a thread with each retry directly after the run that it continues. So a message that was queued
-// behind the failed run follows the retry. It does not change its argument.
+// behind the failed run follows the retry. Only passed runs stand between the two, so that no later run follows them. It does not
+// change its argument.
 func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 	ordered := make([]*state.RunRead, 0, len(runs))
 	for _, s := range runs {
@@ -118,6 +119,13 @@ func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 					at = i + 1
 					break
 				}
+			}
+		}
+		for i := at; i < len(ordered); i++ {
+			if later := ordered[i]; later.Run.Dispatch.Passed() {
+				copy(ordered[at+1:], ordered[at:i])
+				ordered[at] = later
+				at++
 			}
 		}
 		ordered = slices.Insert(ordered, at, s)

@@ -28,12 +28,12 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	var causes []string
 	var calls []event.CallID
 	var thread event.ThreadID
+	var after state.Sequel
 	err = rd.withChain(ctx, failed, func(log *earlierLog, chain []*earlier.Run) (err error) {
 		last := log.reads[chain[len(chain)-1]].Run
-		var after state.Sequel
 		var cleaned bool
 		if err = rd.state.Look(func() (err error) {
-			after, err = state.FindSequel(rd.state, last, rd.state.Roster.Load().Level)
+			after, err = state.FindSequel(rd.state, last, rd.state.Roster.Load().Level, func(event.RunID) bool { return note.MayPass })
 			cleaned = state.CleanedUp(rd.state, last)
 			return err
 		}); err != nil {
@@ -41,6 +41,11 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 		}
 		if after.MovedOn {
 			return &event.NotRetryable{Reason: event.RetryMovedOn}
+		}
+		if after.Passed != nil {
+			if err := rd.checkPassing(log, chain, after.Passed, note); err != nil {
+				return err
+			}
 		}
 		note.Forced = note.Forced || after.Retry != nil // Apply answers with that run
 		if note.From != "" {
@@ -62,6 +67,7 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	for i := 0; i < len(calls) && err == nil; i++ {
 		err = rd.checkChild(ctx, calls[i].Thread(thread), causes[i], note)
 	}
+	plan.Passed = after.Passed
 	return plan, err
 }
 

@@ -23,7 +23,7 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 	case !failed.Failed() || failed.Thread != c.Thread:
 		return refuse(&event.NotRetryable{Reason: event.RetryStatus}), nil
 	}
-	after, err := state.FindSequel(tx.state, failed, tx.level)
+	after, err := state.FindSequel(tx.state, failed, tx.level, idleRuns(tx, c))
 	switch {
 	case err != nil:
 		return event.Result{}, err
@@ -45,12 +45,38 @@ func retryRun(tx *transaction, position int, c *event.CreateRun) (event.Result, 
 	}
 	c.Enqueue = after.Behind
 	result, err := createNewRun(tx, position, c, failed)
-	if result.Created && err == nil && after.Waiting != nil && !after.Waiting.Dispatch.Unheard() {
+	if !result.Created || err != nil {
+		return result, err
+	}
+	if after.Waiting != nil && !after.Waiting.Dispatch.Unheard() {
 		r := writableRun(tx, after.Waiting)
 		r.ChangeDispatch(func(d *event.Dispatch) { d.Await = event.Await{Retry: true} })
 		leaseChanged(tx, r, false)
 	}
-	return result, err
+	return result, markPassed(tx, after.Passed)
+}
+
+// idleRuns returns a test for the runs that the node of a forced retry has found idle, or nil.
+func idleRuns(tx *transaction, c *event.CreateRun) func(event.RunID) bool {
+	if tx.level < event.LevelIdleRuns || !c.Force || c.Started == nil {
+		return nil
+	}
+	idle := event.PassedBy(c.Started.Raw)
+	return func(id event.RunID) bool { return slices.Contains(idle, id) }
+}
+
+// markPassed lets later retries, calls and branches ignore the runs that a retry has passed.
+func markPassed(tx *transaction, runs []event.RunID) error {
+	for _, id := range runs {
+		r, err := findRun(tx, id)
+		if err != nil {
+			return err
+		}
+		r = writableRun(tx, r)
+		r.ChangeDispatch(func(d *event.Dispatch) { d.Turn = event.TurnPassed })
+		runChanged(tx, r)
+	}
+	return nil
 }
 
 // passedByRetry reports whether the oldest of a thread's open runs must wait for a retry that was created after it.
@@ -59,8 +85,22 @@ func passedByRetry(tx *transaction, open []*stored.OpenRun) bool {
 }
 
 // takesBack reports whether a retry may repeat its answer to a question that the turn of a queued message has cancelled. It
-// may as long as no host has seen that message.
-func takesBack(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
+// may as long as no host has seen that message, or if it passes the message. started is the retry's first event.
+func takesBack(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
 	by, gone, err := existingRun(tx, i.Answerer)
-	return gone == nil && err == nil && by.Thread == r.Thread && state.Unseen(by), err
+	switch {
+	case gone != nil, err != nil, by.Thread != r.Thread:
+		return false, err
+	case state.Unseen(by):
+		return true, nil
+	case r.Tail > 0, !slices.Contains(event.PassedBy(started), by.ID):
+		return false, nil
+	}
+	// Nothing has kept the earlier answers to the closed question, and their tools may have run.
+	next, err := tx.state.RunOf(i.AskedBy)
+	deleted := false
+	for next != nil && !deleted && err == nil {
+		next, deleted, err = state.FindNext(tx.state, next)
+	}
+	return !deleted, err
 }

@@ -109,7 +109,7 @@ func checkAnswers(tx *transaction, r *stored.Run, events []event.Event, sender *
 			if i == nil {
 				return &event.InterruptNotPending{InterruptID: answer.InterruptID}, nil
 			}
-			again, err := repeatsAnswer(tx, r, i)
+			again, err := repeatsAnswer(tx, r, events[n].Raw, i)
 			if err != nil {
 				return nil, err
 			}
@@ -148,7 +148,7 @@ func comesLate(tx *transaction, r *stored.Run, i *stored.Interrupt, answer event
 
 // repeatsAnswer reports whether a retry may repeat its answer to a question that has not opened again. The answer of a
 // run that it continues has stayed, a timeout has closed the question, or the retry [takesBack] its turn.
-func repeatsAnswer(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
+func repeatsAnswer(tx *transaction, r *stored.Run, started []byte, i *stored.Interrupt) (bool, error) {
 	if tx.level < event.LevelEndings || r.RetryOf() == "" {
 		return false, nil
 	}
@@ -157,7 +157,7 @@ func repeatsAnswer(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, e
 		asker, err := tx.state.RunOf(i.AskedBy)
 		return err == nil && asker.Unanswered(), err
 	case i.Answered == (stored.StreamID{}):
-		return takesBack(tx, r, i)
+		return takesBack(tx, r, started, i)
 	}
 	by, gone, err := existingRun(tx, i.Answerer)
 	return gone == nil && err == nil && by.SID == i.Answered && (by.ID == r.First() || by.First() == r.First()), err

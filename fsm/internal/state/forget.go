@@ -86,3 +86,9 @@ func findNamed(s *State, id event.RunID) (*stored.Run, error) {
 }
 
 func hasForgotten(s *State) bool { return s.Active.Meta.Forgetting.Cycle > 0 }
+
+// MayHaveForgotten reports whether the id of a run that was created after a time can be forgotten by now.
+func MayHaveForgotten(s *State, since event.Time) bool {
+	m := &s.Active.Meta
+	return hasForgotten(s) && m.Forgetting.CycleBegan >= since && since+event.Time(stored.OrZero(m.Retention.ForgetAfterMs)) <= m.Now
+}

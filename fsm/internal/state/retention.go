@@ -134,7 +134,7 @@ func (n needs) byCaller(r *stored.Run) (bool, error) {
 	}
 	for err == nil && caller != nil && caller.Failed() {
 		var after Sequel
-		if after, err = FindSequel(n.state, caller, event.LevelEndings); after.Retry == nil {
+		if after, err = FindSequel(n.state, caller, event.LevelEndings, nil); after.Retry == nil {
 			return !after.MovedOn, err
 		}
 		caller = after.Retry

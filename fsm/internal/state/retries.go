@@ -7,15 +7,18 @@ import (
 
 // Sequel is what has happened in a thread after a failed run.
 type Sequel struct {
-	Retry   *stored.Run // of the failed run
-	MovedOn bool        // another turn has begun
-	Waiting *stored.Run // the oldest open run that no host has seen
-	Behind  bool        // the retry of an earlier turn is open
+	Retry   *stored.Run   // of the failed run
+	MovedOn bool          // another turn has begun
+	Waiting *stored.Run   // the oldest open run that no host has seen
+	Behind  bool          // the retry of an earlier turn is open
+	Passed  []event.RunID // the later runs that a new retry passes
 }
 
-// FindSequel looks at the runs whose turn comes after a failed run. Apply and readers use it, so that they agree.
-func FindSequel(s *State, failed *stored.Run, level event.Level) (after Sequel, err error) {
+// FindSequel looks at the runs whose turn comes after a failed run. Apply and readers use it, so that they agree. isIdle says
+// which runs a new retry may pass, unless their heads show that they have done something. It can be nil.
+func FindSequel(s *State, failed *stored.Run, level event.Level, isIdle func(event.RunID) bool) (after Sequel, err error) {
 	first := failed
+	after.MovedOn = failed.Dispatch.Passed()
 	if level >= event.LevelEndings {
 		if first, err = findFirst(s, failed); err != nil {
 			return after, err
@@ -30,9 +33,11 @@ func FindSequel(s *State, failed *stored.Run, level event.Level) (after Sequel, 
 			deleted = deleted || n > failed.Ordinal
 			continue
 		}
+		isNewTurn := !Unseen(r) || r.First() == "" && r.StartedAt >= busyUntil && !r.Dispatch.Unheard()
 		switch its, err = findFirst(s, r); {
 		case err != nil, r.Dispatch.OrZero().Turn == event.TurnSkipped:
 			continue
+		case r.Dispatch.Passed():
 		case r.Retries(failed) && after.Retry == nil:
 			after.Retry = r
 		case level < event.LevelEndings:
@@ -41,7 +46,10 @@ func FindSequel(s *State, failed *stored.Run, level event.Level) (after Sequel, 
 			after.MovedOn = n > failed.Ordinal
 		case its.Ordinal < first.Ordinal:
 			after.Behind = after.Behind || !r.Ended()
-		case !Unseen(r) || r.First() == "" && r.StartedAt >= busyUntil && !r.Dispatch.Unheard():
+		case (isNewTurn || after.Passed != nil) && isIdle != nil && mayBeIdle(r) && isIdle(r.ID):
+			after.Passed = append(after.Passed, r.ID)
+			after.MovedOn = len(after.Passed) > event.MaxPassedRuns
+		case isNewTurn:
 			after.MovedOn = true
 		case !r.Ended() && after.Waiting == nil:
 			after.Waiting = r
@@ -49,7 +57,13 @@ func FindSequel(s *State, failed *stored.Run, level event.Level) (after Sequel, 
 		busyUntil = max(busyUntil, r.EndedAt)
 	}
 	after.MovedOn = after.MovedOn || deleted && after.Retry == nil // a deleted retry can have finished steps
+	after.MovedOn = after.MovedOn || after.Passed != nil && after.Retry != nil
 	return after, err
+}
+
+// mayBeIdle reports whether a run has ended without a call, an interrupt or a decision.
+func mayBeIdle(r *stored.Run) bool {
+	return r.Ended() && r.Status != event.StatusWaiting && r.Answers == 0 && r.Dispatch.OrZero().NewestChild == 0
 }
 
 // Unseen reports whether a run is a plain message that no host has got.
@@ -79,7 +93,7 @@ func findAt(s *State, thread event.ThreadID, n event.Ordinal) (*stored.Run, erro
 	return s.RunOf(p.SID)
 }
 
-// FindNext returns the run after r in its thread, or nil. Skipped runs do not count. deleted says that it has passed the
+// FindNext returns the run after r in its thread, or nil. Skipped and passed runs do not count. deleted says that it has passed the
 // place of a deleted run.
 func FindNext(s *State, r *stored.Run) (_ *stored.Run, deleted bool, err error) {
 	t, err := s.FindThread(r.Thread)
@@ -87,7 +101,7 @@ func FindNext(s *State, r *stored.Run) (_ *stored.Run, deleted bool, err error) 
 		var next *stored.Run
 		if next, err = findAt(s, r.Thread, n); next == nil {
 			deleted = true
-		} else if err == nil && next.Dispatch.OrZero().Turn != event.TurnSkipped {
+		} else if err == nil && next.Dispatch.OrZero().Turn != event.TurnSkipped && !next.Dispatch.Passed() {
 			return next, deleted, nil
 		}
 	}

@@ -1,0 +1,94 @@
+package project
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/projection/earlier"
+)
+
+// Apply reads no stored events. So the node that proposes a forced retry checks the later runs, and names them in the command.
+// They have ended, so the result stays true.
+
+// checkPassing refuses a retry of the chain that cannot pass the later runs.
+func (rd *RetryReader) checkPassing(log *earlierLog, chain []*earlier.Run, later []event.RunID, note event.RetryNote) error {
+	for _, id := range later {
+		switch idle, err := rd.isIdle(log, id); {
+		case err != nil && !errors.Is(err, event.ErrRunDeleted):
+			return err
+		case err != nil, !idle:
+			return &event.NotRetryable{Reason: event.RetryMovedOn}
+		}
+	}
+	// Retention has stopped keeping the children when the thread went on.
+	step, err := rd.stepWithoutChild(log, chain, note)
+	if step != "" && err == nil {
+		return &event.NotRetryable{Reason: event.RetryMovedOn, Step: step}
+	}
+	return err
+}
+
+// isIdle reports whether a run has no step, no child, no tool call and no reply.
+func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err error) {
+	s, err := rd.state.ReadRun(id)
+	if err != nil {
+		return false, err
+	}
+	defer s.Close()
+	r := earlierRun(s.Run)
+	log.reads[r] = s
+	defer delete(log.reads, r)
+	if idle, err = earlier.IsIdle(log, r); !idle || err != nil {
+		return false, err
+	}
+	err = read.EachRun(log.ctx, rd.state, event.RunQuery{Caller: id}, func(*stored.Run) bool { // its head shows no deferred child
+		idle = false
+		return false
+	})
+	return idle, err
+}
+
+// stepWithoutChild returns a step whose child the retry needs, and which is deleted or can be forgotten. It is empty if there is none.
+func (rd *RetryReader) stepWithoutChild(log *earlierLog, chain []*earlier.Run, note event.RetryNote) (string, error) {
+	unfinished, steps, err := earlier.StepsThatNeedChildren(log, chain, note)
+	if err != nil {
+		return "", err
+	}
+	first := log.reads[chain[0]].Run
+	hasCalled := func(r *earlier.Run) bool { return log.reads[r].Run.Dispatch.OrZero().NewestChild != 0 }
+	if first.Answers > 0 || slices.ContainsFunc(chain, hasCalled) { // a resumed run can continue the call of an earlier one
+		steps = append(unfinished, steps...)
+	}
+	calls, err := rd.callsOf(log, chain[0], steps)
+	for i, call := range calls {
+		var gone bool
+		if err := rd.state.Look(func() (err error) {
+			gone, err = isChildGone(rd.state, call.Thread(first.Thread), chain)
+			return err
+		}); gone || err != nil {
+			return steps[i], err
+		}
+	}
+	return "", err
+}
+
+// isChildGone is stepWithoutChild for one possible child. The caller must hold the state's lock.
+func isChildGone(s *state.State, child event.ThreadID, chain []*earlier.Run) (bool, error) {
+	for _, retry := range chain[1:] {
+		copied := event.DeferredCopy(retry.ID, event.RunID(child)).Thread(event.CallerThread(child))
+		if _, err := s.FindName(event.RunID(copied)); err == nil {
+			child = copied
+		} else if !errors.Is(err, event.ErrRunNotFound) {
+			return false, err
+		}
+	}
+	if _, err := s.FindName(event.RunID(child)); errors.Is(err, event.ErrRunNotFound) {
+		return state.MayHaveForgotten(s, chain[0].StartedAt), nil
+	}
+	r, _, err := state.FindCall(s, child)
+	return r == nil, err
+}

@@ -1,0 +1,62 @@
+package earlier
+
+import (
+	"strings"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// IsIdle reports whether the events of a run have no step, no tool call and no reply.
+func IsIdle(log Log, r *Run) (idle bool, err error) {
+	idle = true
+	err = log.Read(r, 0, func(e event.Record) bool {
+		idle = !showsWork(r, e)
+		return idle
+	})
+	return idle, err
+}
+
+func showsWork(r *Run, e event.Record) bool {
+	if event.IsStepRecord(e.Raw) {
+		content := scan.Member(e.Raw, "event")
+		m := parseMark(r, content, e.Offset)
+		return m != nil && !isPreparation(m.name) || scan.Member(content, "takes") != nil
+	}
+	switch textOf(e.Raw, "type") {
+	case "RUN_STARTED", "RUN_FINISHED", "RUN_ERROR", "CUSTOM", "RAW", "STATE_SNAPSHOT", "STATE_DELTA":
+		return false
+	case "TEXT_MESSAGE_CONTENT", "TEXT_MESSAGE_END": // the start has the role
+		return false
+	case "TEXT_MESSAGE_START", "TEXT_MESSAGE_CHUNK":
+		return textOf(e.Raw, "role") != "user"
+	}
+	return true
+}
+
+// isPreparation reports whether a package can store a step with this name for an agent that calls no step.
+func isPreparation(name string) bool {
+	return strings.HasPrefix(name, "%summary#") || strings.HasPrefix(name, "%changed:")
+}
+
+// StepsThatNeedChildren returns the steps whose children a retry of the chain needs. The records do not say which steps have a
+// child. unfinished has the steps that get no stored outcome. void has the steps that have returned null, as each defer does.
+func StepsThatNeedChildren(log Log, chain []*Run, note event.RetryNote) (unfinished, void []string, err error) {
+	t, err := readTrail(log, chain, note)
+	if err != nil {
+		return nil, nil, err
+	}
+	open := map[string]bool{}
+	for _, m := range t.timeline.marks {
+		open[m.name] = true
+	}
+	for _, m := range t.marks {
+		if m.kind.isOutcome() {
+			delete(open, m.name)
+		}
+		if m.null && !ofPackage(m.name) {
+			void = append(void, m.name)
+		}
+	}
+	return sortedIDs(open), void, nil
+}
