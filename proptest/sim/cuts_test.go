@@ -43,7 +43,7 @@ func (s *simulation) retryFrom(d dice, failed *run, job *program.Job) (next *run
 	s.note(failed.thread, fmt.Sprintf("the user has retried %s from %s: %v %s", failed.id, name, verdict(err), created.RunID), func(moment) {
 		if s.cuts = append(s.cuts, &cut{failed, places[name], err}); err == nil {
 			next = s.history.run(created.RunID)
-			next.job = job
+			next.job, s.passed = job, append(s.passed, created.PassedRunIDs...)
 		}
 	})
 	s.expect(failed.thread, err, event.ErrInterruptNotPending, client.ErrUpgradePending, event.ErrNotRetryable)

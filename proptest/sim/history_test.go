@@ -33,6 +33,7 @@ type history struct {
 	outcomes     []*outcome
 	answers      []*answer
 	retries      []*retry
+	passed       []event.RunID // as the responses of retries name them
 	cuts         []*cut
 	disturbances []*disturbance
 	periods      []*period

@@ -126,6 +126,9 @@ func checkTools(c court, r *run, outcomes []*outcome) {
 
 // checkUserMessages: a branch has messages of the user once and in order, and all that its agents have heard.
 func checkUserMessages(c court, r *run) {
+	if slices.Contains(c.passed, r.id) { // its branch is abandoned
+		return
+	}
 	unheard := func(label string) bool { // it has ended before a host had it. A retry that went first leaves it on another branch
 		asked := c.run(event.RunID(label))
 		return !asked.last.Skipped && asked.first(event.ChangeAcquired) == nil
@@ -138,7 +141,7 @@ func checkUserMessages(c court, r *run) {
 		if asked.last.Skipped {
 			heardIn = c.runs[asked.last.TakenBy]
 		}
-		if a.thread == r.thread && heardIn != nil && !unheard(a.job.Label) && c.hadTurnBefore(heardIn, r) {
+		if a.thread == r.thread && heardIn != nil && !unheard(a.job.Label) && c.hadTurnBefore(heardIn, r) && !slices.Contains(c.passed, heardIn.id) {
 			want = append(want, a.job.Label)
 		}
 	}

@@ -23,6 +23,8 @@ var laws = []law{
 	{"a retry is refused only for a reason", retriesAreRefusedForReasons},
 	{"a retry from a step is refused only for a reason", cutsAreRefusedForReasons},
 	{"a retry after a compensation needs force", compensationsNeedForce},
+	{"a retry passes only idle runs", passedRunsAreIdle},
+	{"a retry names the runs that it passes", passedRunsAreNamed},
 	{"no effect begins below a cancelled run", cancelsStopEverything},
 	{"a cancel waits for running functions", cancelsWaitForFunctions},
 	{"a deferred child runs after the right end", deferredChildrenRun},
@@ -155,6 +157,9 @@ func (h *history) lastStay(r *run) (last *stay) {
 
 // caller returns the call or the defer that creates a job, or nil.
 func (h *history) caller(job *program.Job) *program.Place {
+	if len(job.Program) == 0 { // a webhook
+		return nil
+	}
 	return h.places[job.Program[0].Label].Caller
 }
 

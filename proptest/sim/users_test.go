@@ -55,6 +55,9 @@ func (s *simulation) plan(g *program.Generator) {
 			}
 			s.asks = append(s.asks, a)
 			s.learn(a.job)
+			if label := a.job.Label + webhookMark; roll(s.seed, label).chance(0.3) {
+				s.jobs[label] = &program.Job{Label: label}
+			}
 		}
 	}
 }
@@ -239,6 +242,7 @@ func (s *simulation) retry(d dice, failed *run, job *program.Job) *run {
 	if !s.rest(d.upTo(pick(d, 100*time.Millisecond, 2500*time.Millisecond))) {
 		return nil
 	}
+	s.sendWebhook(failed, job)
 	s.repair(d, failed.thread, job)
 	if d.chance(0.3) {
 		if next := s.retryFrom(d, failed, job); next != nil {
@@ -246,7 +250,7 @@ func (s *simulation) retry(d dice, failed *run, job *program.Job) *run {
 		}
 	}
 	asked := s.sendRetry(failed, job, false)
-	if refusal, ok := errors.AsType[*event.NotRetryable](asked.err); ok && refusal.Reason.Forceable() {
+	if refusal, ok := errors.AsType[*event.NotRetryable](asked.err); ok && (refusal.Reason.Forceable() || refusal.Reason == event.RetryMovedOn) {
 		asked = s.sendRetry(failed, job, true)
 	}
 	return asked.next
@@ -262,7 +266,7 @@ func (s *simulation) sendRetry(failed *run, job *program.Job, force bool) *retry
 	s.note(failed.thread, fmt.Sprintf("the user has retried %s, force %t: %v %s", failed.id, force, verdict(err), created.RunID), func(now moment) {
 		if asked.moment, s.retries = now, append(s.retries, asked); err == nil {
 			asked.next = s.history.run(created.RunID)
-			asked.next.job = job
+			asked.next.job, s.passed = job, append(s.passed, created.PassedRunIDs...)
 		}
 	})
 	s.expect(failed.thread, err, event.ErrNotRetryable, event.ErrInterruptNotPending) // the retry of an answer answers again

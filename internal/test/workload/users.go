@@ -2,6 +2,7 @@ package workload
 
 import (
 	"cmp"
+	"encoding/json"
 
 	"github.com/runlog/runlog/event"
 )
@@ -105,6 +106,10 @@ func retry(w *Workload) {
 	c := event.CreateRun{
 		Run: w.newRun(), Thread: r.ThreadID, Parent: r.RunID, Retry: true, Started: &parse(first)[0], Grammar: event.GrammarStrict,
 		Sender: w.sender(), Force: w.uses(deferrals, 2),
+	}
+	if c.Force && first == started && w.has(event.LevelIdleRuns) {
+		passed, _ := json.Marshal(newest(w.runs, 10)) // it is plain data
+		c.Started = &parse(`{"type":"RUN_STARTED","metadata":{"runlog.retry":{"passed":` + string(passed) + `}}}`)[0]
 	}
 	if w.firstEvents[c.Run] = first; w.oneIn(30) {
 		c.Run = r.RunID
