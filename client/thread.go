@@ -111,22 +111,35 @@ type ThreadListQuery struct {
 	Agent        event.AgentName
 	Metadata     event.Labels
 	Since, Until *event.Time
+	NoChildren   bool
 	Read
+}
+
+// requireLevel fails if a node can be too old for a filter.
+func (q *ThreadListQuery) requireLevel(ctx context.Context, s *servers) error {
+	switch {
+	case q.NoChildren:
+		return s.RequireLevel(ctx, event.LevelIdleRuns, "a list without children")
+	case q.Agent != "" || !q.Metadata.IsZero() || q.Since != nil || q.Until != nil:
+		return s.RequireLevel(ctx, event.LevelRetries, "the filters metadata, agent, since and until")
+	}
+	return nil
 }
 
 // ListThreads lists threads, the one with the latest activity first. It requests the next page when the loop needs it.
 // The sequence ends after the last thread or with an error.
 func (c *threads) ListThreads(ctx context.Context, q ThreadListQuery) iter.Seq2[event.ThreadSummary, error] {
 	return func(yield func(event.ThreadSummary, error) bool) {
-		if q.Agent != "" || !q.Metadata.IsZero() || q.Since != nil || q.Until != nil {
-			if err := c.RequireLevel(ctx, event.LevelRetries, "the filters metadata, agent, since and until"); err != nil {
-				yield(event.ThreadSummary{}, fmt.Errorf("list threads: %w", err))
-				return
-			}
+		if err := q.requireLevel(ctx, c.servers); err != nil {
+			yield(event.ThreadSummary{}, fmt.Errorf("list threads: %w", err))
+			return
 		}
 		v := q.Read.query()
 		setText(v, "prefix", q.Prefix)
 		setFilters(v, q.Agent, q.Metadata, q.Since, q.Until)
+		if q.NoChildren {
+			v.Set("children", "none")
+		}
 		if q.Limit > 0 {
 			v.Set("limit", strconv.Itoa(q.Limit))
 		}

@@ -37,6 +37,8 @@ type ThreadFilter struct {
 	Since, Until *Time     // only threads whose last activity was at Since or later, and before Until
 	// OnlyFailedChildren is that of [RunQuery], for the newest run.
 	OnlyFailedChildren bool
+	// NoChildren leaves out the threads of all children, also of deferred and failed ones.
+	NoChildren bool
 }
 
 // ThreadSummary is a thread in a list.

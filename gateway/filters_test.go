@@ -72,6 +72,29 @@ func TestListsWithOnlyFailedChildren(t *testing.T) {
 	}
 }
 
+func TestThreadsWithoutChildren(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const likeAChild = "ana/0123456789abcdef"
+	h.ask(likeAChild, likeAChild, `,"agent":"other"`)
+	h.node.skip(1e9)
+	h.ask("a", "t", `,"agent":"chat"`)
+	h.host(200, 1, h.claimOne("chat")+"/calls", `{"calls":[{"key":"x","agent":"good"},{"key":"y","agent":"bad"},{"key":"z","defer":{}}]}`)
+	h.node.skip(1e9)
+	h.host(200, 1, h.claimOne("good")+"/calls", `{"calls":[{"key":"grandchild"}]}`)
+	h.end(h.claimOne("bad"), agentFailed)
+	h.ask("visitor", string(event.CallOf("x").Thread("t")), "")
+	for range 2 {
+		h.has(h.get("/v1/threads"), "threads.#", "6")
+		page := h.get("/v1/threads?children=none&limit=1")
+		h.has(page, "threads.#.threadId", `["t"]`)
+		next := decodeReply[struct{ NextCursor string }](t, page).NextCursor
+		h.has(h.get("/v1/threads?children=none&cursor="+next), "threads.#.threadId", `["`+likeAChild+`"]`, "nextCursor", "")
+		h.has(h.get("/v1/threads?children=none&prefix=t/"), "threads", "[]")
+		h.flush()
+	}
+}
+
 // Each route refuses the filters that its description lacks, in each spelling, and no parameter that it has.
 func TestOtherFiltersAreRefused(t *testing.T) {
 	tier.Large(t)

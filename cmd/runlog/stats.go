@@ -31,6 +31,7 @@ func (c *statsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	defer c.noteChildren(t.Err)
 	if c.Output == "json" {
 		return cli.PrintJSON(t.Out, stats)
 	}
@@ -42,6 +43,16 @@ func (c *statsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	noteArchived(t.Err, stats.ArchivedRuns)
 	return nil
+}
+
+// noteChildren says how to count the children that a filter can leave out. A child has its own id, thread, agent and metadata.
+func (c *statsCmd) noteChildren(w io.Writer) {
+	switch {
+	case c.Thread != "":
+		fmt.Fprintf(w, "Child runs are not counted. Count them with --thread-prefix %q in place of --thread.\n", c.Thread+"/")
+	case len(c.Metadata) > 0 || c.Agent != "" || c.Tool != "" || c.Prefix != "":
+		fmt.Fprintln(w, "Child runs are counted only if they match the filters themselves. To include all children, select with --thread-prefix instead.")
+	}
 }
 
 func printStats(w io.Writer, stats *event.Stats) error {

@@ -14,14 +14,15 @@ import (
 // threadsCmd lists threads.
 type threadsCmd struct {
 	cli.Connection
-	Prefix   string          `help:"Only threads whose id begins with this text." placeholder:"TEXT"`
-	Agent    event.AgentName `type:"word" help:"Only threads whose newest run is for the agent with this name." env:"-" file:"-" placeholder:"NAME"`
-	Metadata []cli.LabelFlag `help:"Only threads with this value in their metadata. Repeat the flag for more values." sep:"none" env:"-" file:"-" placeholder:"NAME=VALUE"`
-	Since    *cli.TimeFlag   `help:"Only threads whose last activity was at this time or later: an age such as 2h or 7d, or a date." env:"-" file:"-" placeholder:"TIME"`
-	Until    *cli.TimeFlag   `help:"Only threads whose last activity was before this time." env:"-" file:"-" placeholder:"TIME"`
-	Summary  bool            `help:"Add each thread's agent and title, and with -o json its tool calls and tokens. A table in a terminal always has titles."`
-	Max      int             `help:"Maximum number of threads. 0: all." default:"100"`
-	Output   string          `short:"o" enum:"text,json" default:"text" help:"text, or json: one thread per line."`
+	Prefix     string          `help:"Only threads whose id begins with this text." placeholder:"TEXT"`
+	Agent      event.AgentName `type:"word" help:"Only threads whose newest run is for the agent with this name." env:"-" file:"-" placeholder:"NAME"`
+	Metadata   []cli.LabelFlag `help:"Only threads with this value in their metadata. Repeat the flag for more values." sep:"none" env:"-" file:"-" placeholder:"NAME=VALUE"`
+	Since      *cli.TimeFlag   `help:"Only threads whose last activity was at this time or later: an age such as 2h or 7d, or a date." env:"-" file:"-" placeholder:"TIME"`
+	Until      *cli.TimeFlag   `help:"Only threads whose last activity was before this time." env:"-" file:"-" placeholder:"TIME"`
+	NoChildren bool            `help:"Leave out the threads of child runs, such as sub-agents and deferred work." env:"-" file:"-"`
+	Summary    bool            `help:"Add each thread's agent and title, and with -o json its tool calls and tokens. A table in a terminal always has titles."`
+	Max        int             `help:"Maximum number of threads. 0: all." default:"100"`
+	Output     string          `short:"o" enum:"text,json" default:"text" help:"text, or json: one thread per line."`
 }
 
 // Validate rejects filters that no thread can match. The parser calls it.
@@ -43,7 +44,7 @@ func (c *threadsCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	n := 0
 	q := client.ThreadListQuery{
-		Prefix: c.Prefix, Summary: c.Summary, Limit: min(c.Max, event.DefaultRunLimit),
+		Prefix: c.Prefix, NoChildren: c.NoChildren, Summary: c.Summary, Limit: min(c.Max, event.DefaultRunLimit),
 		Agent: c.Agent, Metadata: cli.Labels(c.Metadata), Since: (*event.Time)(c.Since), Until: (*event.Time)(c.Until),
 	}
 	for thread, err := range cl.ListThreads(ctx, q) {

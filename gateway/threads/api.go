@@ -315,7 +315,8 @@ func (api *API) listThreads(c *gin.Context) error {
 	prefix, cursor, summary := r.q.Text("prefix"), r.q.Text("cursor"), r.q.Flag("summary", false)
 	limit := r.q.Count("limit", event.DefaultRunLimit, 1, event.MaxRunLimit)
 	filter := event.ThreadFilter{Agent: event.AgentName(r.q.ID("agent")), Metadata: r.q.Labels(), Since: r.q.Time("since"), Until: r.q.Time("until")}
-	filter.OnlyFailedChildren = r.q.OneOf("children", "all", "all", "failed") == "failed"
+	children := r.q.OneOf("children", "all", "all", "failed", "none")
+	filter.OnlyFailedChildren, filter.NoChildren = children == "failed", children == "none"
 	if len(prefix) > event.MaxIDBytes {
 		r.q.Fail("prefix", "is longer than any id")
 	}

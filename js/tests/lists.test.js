@@ -161,3 +161,18 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
   await assert.rejects(client({ access: await log.ticket([{ may: ["read"], thread: "user-7/new" }]) }).sync().next(), { code: "forbidden" });
   await assert.rejects(log.sync({ from: "tail" }).next(), /a saved `next`/);
 });
+
+it("threads are listed without those of children", async () => {
+  const { finished } = await log.record((run) => run.defer("save", {}, { agent: "nobody" }), { threadId: "family" });
+  await finished;
+  assert.equal((await all(log.threads({ prefix: "family" }))).length, 2);
+  assert.deepEqual((await all(log.threads({ prefix: "family", children: false }))).map(({ threadId }) => threadId), ["family"]);
+});
+
+it("a forced retry names the runs that it passes", async () => {
+  const order = await log.ask({ failsOnce: true }, { threadId: "passing" });
+  await assert.rejects(log.result(order.runId), { code: "not_completed" });
+  await answered({ value: "ignored" }, { threadId: "passing", runId: "webhook" });
+  const { runId, passedRunIds } = await log.retry(order.runId, { force: true });
+  assert.deepEqual([passedRunIds, await log.result(runId)], [["webhook"], { retryOf: order.runId }]);
+});

@@ -115,6 +115,7 @@ it("what an older node would ignore is not sent to it", async (t) => {
     log.search("word", { agent: "a" }), log.stats({ metadata: { a: true } }), log.patchThread("t", { metadata: {} }),
   ];
   const slow = assert.rejects(log.runs({ minDurationMs: 1 }).next(), { code: "upgrade_pending", message: /level 13/ });
-  await Promise.all([slow, ...refused.map((request) => assert.rejects(request, { code: "upgrade_pending", message: /level 9/ }))]);
+  const chats = assert.rejects(log.threads({ children: false }).next(), { code: "upgrade_pending", message: /level 15/ });
+  await Promise.all([slow, chats, ...refused.map((request) => assert.rejects(request, { code: "upgrade_pending", message: /level 9/ }))]);
   assert.deepEqual(new Set(requests.map(({ url: path }) => path)), new Set(["/v1/access"]));
 });

@@ -89,10 +89,29 @@ func completeThread(s *state.State, f *event.ThreadFilter, t *event.ThreadSummar
 		if newest, _, err = s.ReadPlace(t.ThreadID, n-1); newest != nil {
 			defer newest.Close()
 			t.Agent = newest.Run.Agent()
+			if f.NoChildren {
+				if isChild, err := inChildThread(s, newest.Run); isChild || err != nil {
+					return false, err
+				}
+			}
 			return (f.Agent == "" || t.Agent == f.Agent) && !(f.OnlyFailedChildren && isSoundChild(newest.Run)), err
 		}
 	}
 	return false, err
+}
+
+// inChildThread reports whether a call has begun the thread of a run. The form of the id is not enough, because a program can
+// choose such an id. Nor is the run's own caller, because a user can write into the thread of a child.
+func inChildThread(s *state.State, r *stored.Run) (isChild bool, err error) {
+	if r.Caller() != "" || !event.IsCallThread(r.Thread) {
+		return r.Caller() != "", nil
+	}
+	err = s.Look(func() error {
+		child, _, err := state.FindCall(s, r.Thread)
+		isChild = child != nil
+		return err
+	})
+	return isChild, err
 }
 
 // candidateThreads returns a small set that has all threads which the filter selects, or nil if it knows none.

@@ -4,7 +4,7 @@ import { connectBranch, connectThread } from "../cluster/connect.js";
 import { copiesOf } from "../cluster/copies.js";
 import { filterQuery } from "../cluster/filter.js";
 import { readBranch, readThread } from "../cluster/history.js";
-import { Level, changesLevel, endingsLevel, jobsLevel, lifetimesLevel, retriesLevel } from "../cluster/level.js";
+import { Level, changesLevel, endingsLevel, idleRunsLevel, jobsLevel, lifetimesLevel, retriesLevel } from "../cluster/level.js";
 import { list } from "../cluster/lists.js";
 import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
@@ -59,8 +59,9 @@ export class PageClient {
     const force = flagOf("force", given);
     if (from) await this._level.need(lifetimesLevel, "a retry from a step", signal);
     await this._level.need(force ? endingsLevel : retriesLevel, force ? "the option force" : "retry", signal);
-    const { runId, threadId } = await this._nodes.json(runPath(this._tenant.inCluster(failed), "/retry"), { method: "POST", json: { force, from }, signal });
-    return this._tenant.received({ runId, threadId });
+    const { runId, threadId, passedRunIds } = await this._nodes.json(runPath(this._tenant.inCluster(failed), "/retry"), { method: "POST", json: { force, from }, signal });
+    const passed = passedRunIds && { passedRunIds: passedRunIds.map((/** @type {string} */ id) => this._tenant.inProgram(id)) };
+    return this._tenant.received({ runId, threadId, ...passed });
   }
 
   /**
@@ -188,7 +189,10 @@ export class PageClient {
 
   /** @type {Client["threads"]} */
   async *threads(options) {
-    yield* list(this.#client, "threads", checkOptions("threads", options));
+    const { children, ...filter } = checkOptions("threads", options);
+    const hasChildren = flagOf("children", children ?? true);
+    if (!hasChildren) await this._level.need(idleRunsLevel, "a list without children", filter.signal);
+    yield* list(this.#client, "threads", filter, hasChildren ? {} : { children: "none" });
   }
 
   /** @type {Client["runs"]} */

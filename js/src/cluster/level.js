@@ -13,6 +13,8 @@ export const jobsLevel = 11;
 export const changesLevel = 12;
 /** The level of a cluster that has questions with `expects`, and the options of a deletion. */
 export const lifetimesLevel = 13;
+/** The level of a cluster that lists threads without children. */
+export const idleRunsLevel = 15;
 /** The level of the nodes that this package was released with. */
 export const packageLevel = 15;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */

@@ -24,10 +24,11 @@ export async function* rowsOf(nodes, kind, query, signal, patienceMs) {
  * @param {Client} log
  * @param {"runs" | "threads" | "interrupts" | "schedules"} kind
  * @param {any} [options]
+ * @param {Record<string, string>} [more] parameters that only this kind has
  */
-export async function* list(log, kind, { summary, minDurationMs, ...filter } = {}) {
+export async function* list(log, kind, { summary, minDurationMs, ...filter } = {}, more = {}) {
   const { _nodes: nodes, _tenant: tenant } = log;
-  const query = await filterQuery(log, filter, { summary, minDurationMs }, ["agent", "since", "until"]);
+  const query = await filterQuery(log, filter, { summary, minDurationMs, ...more }, ["agent", "since", "until"]);
   for await (const row of rowsOf(nodes, kind, query, filter.signal)) {
     yield { ...tenant.received(row), ...(row.activeRuns && { activeRuns: row.activeRuns.map((/** @type {string} */ id) => tenant.inProgram(id)) }) };
   }

@@ -31,7 +31,7 @@ export const optionNames = /** @type {const} */ ({
   history: ["turns", "before", "signal"],
   search: [...filter, "threadPrefix", "threadId", "status", "tool", "limit", "cursor"],
   stats: [...filter, "threadPrefix", "threadId", "status", "tool"],
-  threads: [...filter, "summary"],
+  threads: [...filter, "summary", "children"],
   runs: [...filter, "threadPrefix", "threadId", "status", "minDurationMs", "summary"],
   interrupts: ["prefix", "threadId", "agent", "status", "signal"],
   changes: ["from", "prefix", "threadPrefix", "edits", "signal"],

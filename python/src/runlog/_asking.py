@@ -52,15 +52,15 @@ class Asking:
                 raise
         return await self._create(body, headers)  # the credential can have another value than this package's default
 
-    async def retry(self, run_id: str, *, force: bool, from_step: str | None) -> str:
-        """Creates the retry of a run, unless it exists, and returns its id."""
+    async def retry(self, run_id: str, *, force: bool, from_step: str | None) -> tuple[str, list[str]]:
+        """Creates the retry of a run, unless it exists. Returns its id, and those of the runs that it has passed."""
         await self._levels.require(DAILY_WORK, "a retry")
         if force:
             await self._levels.require(ENDINGS, "force")
         if from_step is not None:
             await self._levels.require(LIFETIMES, "a retry from a step")
         run = await self._nodes.send("POST", run_path(run_id, "/retry"), {"force": force, "from": from_step})
-        return str(run["runId"])
+        return str(run["runId"]), run.get("passedRunIds", [])
 
     async def is_open(self) -> bool:
         """Returns whether the cluster has no access control."""

@@ -40,7 +40,7 @@ from ._serving import Serving
 from ._session import Session, Settings
 from ._summary import Summarize, summarizing
 from ._times import seconds_of, timeout_ms
-from ._typed import AnyAgent, Input, Result, RunId, TypedAgent, name_of_agent, read_returned, typed_id, written_input
+from ._typed import AnyAgent, Input, Result, RunId, TypedAgent, agent_of_id, name_of_agent, read_returned, typed_id, written_input
 from ._warnings import warn_once
 
 if TYPE_CHECKING:
@@ -458,6 +458,8 @@ class Client:
         self, run_id: RunId[Result], *, force: bool = False, from_step: str | None = None
     ) -> RunId[Result]: ...
     @overload
+    async def retry(self, run_id: str, *, force: Literal[True], from_step: str | None = None) -> RunId[Any]: ...
+    @overload
     async def retry(self, run_id: str, *, force: bool = False, from_step: str | None = None) -> str: ...
     async def retry(self, run_id: str, *, force: bool = False, from_step: str | None = None) -> str:
         """Creates a run that continues a failed or lost one, and returns its id. Finished steps do not run again.
@@ -466,13 +468,23 @@ class Client:
         RunlogError with the code `not_retryable`. It does the same if a later step or a deferred child may have undone
         earlier work, unless `force` is set.
 
+        `force` also passes later runs that have ended without a step, a child, a tool call or a reply. The returned id
+        has them in `passed_run_ids`. Send their messages again.
+
         `from_step` names a top-level step, such as "model#2". That step runs again, too, and so does all that came
         after it. Nothing is undone.
         """
-        retry_id = await self._session.asking.retry(
+        created, passed = await self._session.asking.retry(
             self._tenant.in_cluster(run_id), force=flag_of(force, "force"), from_step=from_step
         )
-        return typed_id(self._tenant.in_program(retry_id), run_id.agent if isinstance(run_id, RunId) else None)
+        created, agent = self._tenant.in_program(created), agent_of_id(run_id)
+        if not force:
+            return typed_id(created, agent)
+        retry: RunId[Any] = RunId(created)
+        retry.passed_run_ids = tuple(map(self._tenant.in_program, passed))
+        if agent:
+            retry.agent = agent
+        return retry
 
     @overload
     async def schedule(
@@ -555,7 +567,7 @@ class Client:
         With `agent`, this raises ValueError for a run of another agent. A TypedAgent gives the result its type. An id
         from `ask` or `retry` knows its TypedAgent already.
         """
-        agent = run_id.agent if agent is None and isinstance(run_id, RunId) else agent
+        agent = agent_of_id(run_id) if agent is None else agent
         return read_returned(
             await read_result(self._nodes, self._tenant.in_cluster(run_id), name_of_agent(agent)), agent
         )
@@ -635,13 +647,16 @@ class Client:
         until: datetime | None = None,
         agent: AnyAgent | None = None,
         summary: bool = False,
+        children: bool = True,
     ) -> AsyncIterator[dict[str, Any]]:
         """Yields threads, the one with the newest activity first. `summary` adds what each is about.
 
         `since` and `until` apply to the last activity, and `agent` to the newest run. All of `metadata` must match.
+        `children=False` leaves out the threads of child runs. It needs level 15.
         """
         query = self._tenant.selection(prefix) | {"summary": summary or None}
-        return self._list("threads", Filter(metadata, since, until, name_of_agent(agent)), query)
+        filter = Filter(metadata, since, until, name_of_agent(agent), children=flag_of(children, "children"))
+        return self._list("threads", filter, query)
 
     def runs(
         self,
@@ -798,6 +813,8 @@ class Client:
 
         `prefix` is the beginning of the run id, and `thread_prefix` that of its thread. `tool` selects the runs that
         called it. `since` and `until` apply to the start of a run. All of `metadata` must match.
+
+        A child run has its own thread and metadata. To count children with their callers, select by `thread_prefix`.
         """
         runs = self._tenant.selection(prefix, thread_id, thread_prefix)
         runs |= {"status": status, "tool": tool} | period_of(since, until)

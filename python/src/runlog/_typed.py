@@ -43,9 +43,12 @@ class TypedAgent(Generic[Input, Result]):
 
 
 class RunId(str, Generic[Result]):
-    """The id of a run of a TypedAgent. `Client.result` finds the type of the result in it."""
+    """The id of a run of a TypedAgent, or of a forced retry. `Client.result` finds the type of the result in it."""
 
     agent: TypedAgent[Any, Result]
+    """The retry of a plain id lacks it."""
+    passed_run_ids: tuple[str, ...] = ()
+    """The later runs that a forced retry has passed. The retry does not get their messages."""
 
 
 AnyAgent = str | TypedAgent[Any, Any]
@@ -67,6 +70,11 @@ def typed_id(run_id: str, agent: AnyAgent | None) -> str:
     typed: RunId[Any] = RunId(run_id)
     typed.agent = agent
     return typed
+
+
+def agent_of_id(run_id: str) -> TypedAgent[Any, Any] | None:
+    """Returns the TypedAgent that an id knows."""
+    return getattr(run_id, "agent", None) if isinstance(run_id, RunId) else None
 
 
 def written_input(input: Any, agent: AnyAgent | None) -> Any:

@@ -45,3 +45,22 @@ async def test_wrong_values_are_refused(stage: Stage) -> None:
         await stage.ask(keep_waiting=text)
     with pytest.raises(ValueError, match="priority must be"):
         await stage.ask(priority="urgent")
+
+
+async def test_a_forced_retry_names_the_runs_that_it_passes(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        raise ValueError("down")
+
+    async with runlog.Client(stage.cluster.urls, tenant="test") as log:
+        order = await log.record(agent, thread_id=stage.thread_id)
+        webhook = await log.record(agent, thread_id=stage.thread_id)
+        retry = await log.retry(order.run_id, force=True)
+        assert retry.passed_run_ids == (webhook.run_id,)
+
+        async def operator(run: runlog.Run) -> None:
+            assert await run.step("retry", lambda: log.retry(order.run_id, force=True)) == retry
+
+        assert (await log.record(operator)).status == "completed"
+        await log.cancel(retry)
+        with pytest.raises(runlog.RunlogError, match="not_completed"):
+            await log.result(retry)

@@ -150,6 +150,8 @@ async def test_an_old_cluster_gets_nothing_that_it_would_ignore(stage: Stage, mo
                     await call
             with pytest.raises(runlog.RunlogError, match="upgrade_pending"):
                 await log.delete_thread(stage.thread_id, children=True)
+            with pytest.raises(runlog.RunlogError, match="upgrade_pending"):
+                await anext(log.threads(children=False))
 
 
 async def test_a_thread_is_deleted_with_its_open_children(stage: Stage) -> None:
@@ -157,6 +159,8 @@ async def test_a_thread_is_deleted_with_its_open_children(stage: Stage) -> None:
         await run.defer("save", {}, agent="nobody")
 
     await stage.log.record(agent, thread_id=stage.thread_id)
+    assert len(await members(stage.log.threads(prefix=stage.thread_id), "threadId")) == 2
+    assert await members(stage.log.threads(prefix=stage.thread_id, children=False), "threadId") == [stage.thread_id]
     with pytest.raises(runlog.RunlogError, match="run_active"):
         await stage.log.delete_thread(stage.thread_id, children=True)
     await stage.log.delete_thread(stage.thread_id, cancel=True, children=True)

@@ -18,6 +18,8 @@ CHANGES = 12
 """The level whose changes include deletions and patches, and that has the filter `thread_prefix`."""
 LIFETIMES = 13
 """The level with questions that have `expects`, and with the options of a deletion."""
+IDLE_RUNS = 15
+"""The level that lists threads without children."""
 
 _UPGRADE_TIME = 3.0  # a new cluster needs a moment to learn the versions of its nodes
 

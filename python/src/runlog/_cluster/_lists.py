@@ -5,7 +5,7 @@ from datetime import datetime
 from typing import NamedTuple
 
 from .._events import Json, as_text
-from ._levels import CHANGES, DAILY_WORK, LIFETIMES, Levels
+from ._levels import CHANGES, DAILY_WORK, IDLE_RUNS, LIFETIMES, Levels
 from ._nodes import Nodes
 
 Metadata = Mapping[str, str | int | float | bool]
@@ -22,6 +22,7 @@ class Filter(NamedTuple):
     agent: str | None = None
     thread_prefix: str | None = None
     min_duration_ms: int | None = None
+    children: bool = True
 
 
 async def query_of(filter: Filter, levels: Levels) -> Json:
@@ -38,6 +39,9 @@ async def query_of(filter: Filter, levels: Levels) -> Json:
     if filter.min_duration_ms is not None:
         await levels.require(LIFETIMES, "the filter min_duration")
         query["minDurationMs"] = filter.min_duration_ms
+    if not filter.children:
+        await levels.require(IDLE_RUNS, "children=False")
+        query["children"] = "none"
     return query
 
 
