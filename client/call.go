@@ -33,6 +33,8 @@ type call struct {
 	heldUntil time.Time
 	// watches is true for a held call without an effect. It moves on as soon as another call has had to leave its server.
 	watches bool
+	// sendsClock adds the time of each attempt, so that the node can convert a time in the body to its own clock.
+	sendsClock bool
 	// encode replaces body if each attempt has another one. It can be nil.
 	encode func() ([]byte, error)
 }

@@ -25,7 +25,7 @@ type Config struct {
 	Logger *slog.Logger
 	// RetryFor limits one call with all its attempts. The deadline of the context may end it earlier. A tail or
 	// a replay ends after this time without progress from any server. 0 means 4.5 s, so that a call returns
-	// within 5 s.
+	// within 5 s. The wait for a free connection does not count while other calls get answers.
 	RetryFor time.Duration
 	// AttemptTimeout limits one attempt of a call that may be retried. A node that hangs then costs this time,
 	// not the whole call. 0 means 2 s.

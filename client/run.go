@@ -7,9 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
-	"time"
 
+	"github.com/runlog/runlog/client/internal/urgent"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/rawjson"
 )
@@ -112,8 +111,8 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 		key = rand.Text()
 	}
 	header := http.Header{"Idempotency-Key": {key}}
-	if n.StartAt != 0 { // the node converts it by the difference of the clocks
-		header.Set("Runlog-Now", strconv.FormatInt(time.Now().UnixMilli(), 10))
+	if n.Holder != "" { // its host counts the lease from now
+		ctx = urgent.With(ctx)
 	}
 	if c.inject != nil {
 		c.inject(ctx, header)
@@ -126,6 +125,7 @@ func (c *Client) CreateRun(ctx context.Context, n NewRun) (CreatedRun, error) {
 		method:     http.MethodPost,
 		path:       "/v1/runs",
 		header:     header,
+		sendsClock: n.StartAt != 0,
 		body:       body,
 		repeatable: true,
 	})

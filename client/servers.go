@@ -37,6 +37,7 @@ type servers struct {
 	watches watches
 	movable watches // all attempts that may be repeated
 	own     ownWrites
+	short   shortRequests
 	// probing has an element while a call of AvoidSilentNodes sends probes.
 	probing chan struct{}
 	// level is a level that a node has reported for the cluster, or 0.
@@ -60,6 +61,7 @@ func newServers(cfg Config) (*servers, error) {
 		authorization: credential,
 		ownTransport:  cfg.HTTPClient == nil,
 
+		short:   shortRequests{newSlots(), newSlots(), newSlots()},
 		probing: make(chan struct{}, 1),
 		http:    cfg.HTTPClient,
 		log:     cfg.Logger,
@@ -107,8 +109,19 @@ func newTransport(secured *tls.Config) *http.Transport {
 // do sends the call until a server answers. The package comment has the rules. If a request is rejected after
 // an attempt that may have been carried out, the error also wraps [ErrOutcomeUnknown]. Some callers can then
 // find out what happened.
-func (s *servers) do(ctx context.Context, r *call) (*answer, error) {
-	until := time.Now().Add(r.held() + s.retry + transferTime(len(r.body)))
+func (s *servers) do(ctx context.Context, r *call) (_ *answer, err error) {
+	limit := r.held() + s.retry + transferTime(len(r.body))
+	if slots := s.short.slotsFor(ctx, r); slots != nil {
+		if limit, err = slots.take(ctx, limit); err != nil {
+			return nil, err
+		}
+		defer func() { slots.release(err) }()
+	}
+	return s.repeat(ctx, r, time.Now().Add(limit))
+}
+
+// repeat makes the attempts of a call.
+func (s *servers) repeat(ctx context.Context, r *call, until time.Time) (*answer, error) {
 	waiting, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	start := s.current.Load()
@@ -310,6 +323,9 @@ func (s *servers) request(ctx context.Context, at uint32, r *call) (*http.Reques
 		req.Header[k] = v
 	}
 	req.Header.Set("Runlog-Client-Level", strconv.Itoa(int(event.LevelCurrent)))
+	if r.sendsClock {
+		req.Header.Set("Runlog-Now", strconv.FormatInt(time.Now().UnixMilli(), 10))
+	}
 	if strings.Contains(r.path, "%2F") { // some proxies decode the "/" of an id
 		req.Header.Set("Runlog-Path", r.path)
 	}

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/internal/urgent"
 	"github.com/runlog/runlog/client/steps/internal/probe"
 	"github.com/runlog/runlog/event"
 )
@@ -275,7 +276,7 @@ func (x *execution) storeRest(ctx context.Context) {
 // timedOut reports whether the cluster has stopped the run because of its timeout. A host hears of that as of a cancel. It
 // is false if the run cannot be read.
 func (x *execution) timedOut(ctx context.Context) bool {
-	run, err := x.handle.Client().Run(ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
+	run, err := x.handle.Client().Run(urgent.With(ctx), x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
 	return err == nil && (run.StoppedBy == event.StopTimeout || run.Error != nil && run.Error.Code == event.CodeRunTimeout)
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/client"
+	"github.com/runlog/runlog/client/internal/urgent"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/sleep"
 )
@@ -66,7 +67,7 @@ func (x *execution) awaitFunctionsWhile(ctx context.Context, waits func(event.Ru
 		}
 	})
 	for ctx.Err() == nil {
-		run, err := x.handle.Client().Run(ctx, x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
+		run, err := x.handle.Client().Run(urgent.With(ctx), x.handle.Run().RunID, client.View{Read: client.Read{Linearizable: true}})
 		if !waits(run) && !isTransient(err) {
 			return
 		}

@@ -163,8 +163,8 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
 });
 
 it("threads are listed without those of children", async () => {
-  const { finished } = await log.record((run) => run.defer("save", {}, { agent: "nobody" }), { threadId: "family" });
-  await finished;
+  const { done } = await log.record((run) => run.defer("save", {}, { agent: "nobody" }), { threadId: "family" });
+  await done;
   assert.equal((await all(log.threads({ prefix: "family" }))).length, 2);
   assert.deepEqual((await all(log.threads({ prefix: "family", children: false }))).map(({ threadId }) => threadId), ["family"]);
 });

@@ -36,10 +36,8 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
   const named = tenant.sent({ ...options, ...waiting, timeoutMs, retainMs, keepWaiting, priority });
   named.runId ??= await tenant.newRun(options.threadId, key, signal);
   if (attachments.length > 0) await copiesOf(nodes).sends(named.threadId, attachments.map(({ base64 }) => base64));
-  // The node converts `startAt` by the difference of the clocks.
-  const headers = { "Idempotency-Key": key, ...(waiting.startAt !== undefined && { "Runlog-Now": String(Date.now()) }) };
   const { runId, threadId } = await nodes.json("/v1/runs", {
-    method: "POST", headers, json: { input, ...named }, signal,
+    method: "POST", headers: { "Idempotency-Key": key }, json: { input, ...named }, signal, sendsClock: waiting.startAt !== undefined,
     repeat: (failure) => isTransient(failure) && failure.code !== "queue_full",
   }).catch((error) => Promise.reject(hasCode(error, "too_large") ? naming(error, attachments) : error));
   return tenant.received({ runId, threadId });

@@ -9,6 +9,7 @@ import { packageLevel } from "./level.js";
 import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./node-http.js";
 import { followed, keepsRequests } from "./redirects.js";
 import { settle } from "./rejections.js";
+import { ShortRequests } from "./slots.js";
 /** @import { Answer } from "./node-http.js" */
 
 /**
@@ -23,6 +24,8 @@ import { settle } from "./rejections.js";
  * @property {() => number} [extraMs] how much longer to try. It is asked after each failure
  * @property {import("./rejections.js").LookUp<any>} [lookUp] finds the outcome if a proxy rejects the request
  * @property {boolean} [isUnknown] the caller has made an attempt that has no outcome
+ * @property {boolean} [urgent] a lease or a cancel depends on the request, so it does not wait for a connection
+ * @property {boolean} [sendsClock] adds the time of each attempt, so that the node can convert a time in the body to its own clock
  * @property {boolean} [once] make only one attempt, because the caller repeats the request in another form
  * @property {number} [attemptMs] how long one node may take to answer
  * @property {number} [heldMs] how long the request asks the node to wait. It is added to the default of `attemptMs`
@@ -68,6 +71,7 @@ export class Nodes {
   #onRetry;
   /** The attempts in progress. @type {Set<Attempt>} */
   #attempts = new Set();
+  #short = new ShortRequests();
   /** Whether runlog has ever answered. */
   #reached = false;
   /** The first and the last success of a series that has no pause of half of `blockedMs`. */
@@ -121,14 +125,18 @@ export class Nodes {
    * @param {(response: Answer, attempt: Attempt) => T | Promise<T>} use
    * @returns {Promise<T>}
    */
-  async send(path, { body, patienceMs = 60_000, attemptMs, heldMs = 0, repeat = isTransient, extraMs, lookUp, isUnknown = false, once, polls, signal, headers, method, upload, web }, use) {
-    const deadline = Date.now() + patienceMs;
+  async send(path, init, use) {
+    const { body, patienceMs = 60_000, attemptMs, heldMs = 0, repeat = isTransient, extraMs, lookUp, once, polls, signal, headers, method, upload, web } = init;
+    const slots = this.#short.slotsFor(path, init);
+    let { isUnknown = false } = init;
+    let deadline = Date.now() + patienceMs;
     let renewed = false;
     let short = attemptMs === undefined && (heldMs > 0 || (this.#urls.length === 1 && quickRoutes.test(path))) ? shortAttempts : 0;
     /** The last answers, if all of them are foreign and do not say that the fault passes. @type {{ count: number, since: number } | undefined} */
     let pages;
     for (let failures = 0; ; ) {
       signal?.throwIfAborted();
+      if (slots && !slots.take()) deadline = await slots.wait(deadline, signal);
       const at = this.#at;
       const attempt = new Attempt(signal, attemptMs ?? heldMs + timeFor(body?.length ?? 0, short > 0), at, polls);
       this.#attempts.add(attempt);
@@ -141,7 +149,8 @@ export class Nodes {
         const credential = await access;
         warnOfKeyInPage(credential);
         const trace = method === "POST" && path === "/v1/runs" ? traceHeader(given) : undefined;
-        const request = { method, body, upload, headers: { ...trace, ...given, ...(credential && { Authorization: `Bearer ${credential}` }), ...headers } };
+        const clock = init.sendsClock && { "Runlog-Now": String(Date.now()) };
+        const request = { method, body, upload, headers: { ...trace, ...clock, ...given, ...(credential && { Authorization: `Bearer ${credential}` }), ...headers } };
         const response = await this.#exchange(at, path, request, attempt, web);
         waitMs = 1000 * Number(response.headers.get("Retry-After"));
         if (response.ok) {
@@ -163,6 +172,7 @@ export class Nodes {
       } finally {
         this.#attempts.delete(attempt);
         attempt.answered();
+        slots?.release(failure);
       }
       if (failure.status === 401 && typeof this.#access === "function" && !renewed) {
         renewed = true;
@@ -220,7 +230,7 @@ export class Nodes {
    */
   async probe(ms, signal) {
     const at = this.#at;
-    const isSilent = () => this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true })
+    const isSilent = () => this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true, urgent: true })
       .then(() => false, (error) => !signal?.aborted && error.code === "unreachable" && error.status === undefined);
     const silences = await Promise.all(Array.from({ length: this.#urls.length > 1 ? 1 : 3 }, isSilent));
     if (silences.includes(true)) this.#move(at, () => true);

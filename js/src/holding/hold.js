@@ -129,7 +129,7 @@ export class Hold {
 
   /** The options of the requests that follow the end of the work. */
   get lastRequest() {
-    return { signal: this.#abandon.signal, patienceMs: 5000, attemptMs: 5000 };
+    return { signal: this.#abandon.signal, patienceMs: 5000, attemptMs: 5000, urgent: true };
   }
 
   /** abandon ends those requests. */
@@ -170,7 +170,7 @@ export class Hold {
    */
   async awaitFunctions(returned) {
     const { signal } = this.#mayEnd, end = () => this.#mayEnd.abort();
-    const waits = () => readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity }).then((run) => run.cancelWaits, () => false);
+    const waits = () => readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity, urgent: true }).then((run) => run.cancelWaits, () => false);
     returned.then(end, end);
     this.awaitsFunctions = true;
     await this.#storeLast(); // the cluster may end the run before this host does
@@ -184,7 +184,7 @@ export class Hold {
    */
   async awaitFunctionsBefore(status, returned) {
     const over = new AbortController();
-    const waited = readRun(this.#nodes, this.runId, { signal: over.signal, patienceMs: Infinity }).then((run) => run.endWaits?.includes(status) && returned);
+    const waited = readRun(this.#nodes, this.runId, { signal: over.signal, patienceMs: Infinity, urgent: true }).then((run) => run.endWaits?.includes(status) && returned);
     this.awaitsFunctions = this.signal.aborted;
     await settlesWithin(unlessAborted(Promise.race([returned, waited]), this.awaitsFunctions ? this.#mayEnd.signal : this.signal), endWithinMs);
     over.abort();
@@ -316,7 +316,7 @@ export class Hold {
    * @returns {Promise<any[]>}
    */
   async #read(from) {
-    const init = { signal: this.signal, patienceMs: this.served ? Infinity : undefined };
+    const init = { signal: this.signal, patienceMs: this.served ? Infinity : undefined, urgent: true };
     const { events } = await this.#nodes.json(runPath(this.runId, `/events?from=${from}&minOffset=${from + 1}`), init);
     return events.map((/** @type {{ event: any }} */ { event }) => event);
   }

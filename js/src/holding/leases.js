@@ -169,10 +169,10 @@ export class Leases {
     const askedAt = performance.now();
     try {
       const run = await this.#nodes.json("/v1/runs", {
-        method: "POST", signal, headers: { "Idempotency-Key": crypto.randomUUID() },
+        method: "POST", signal, urgent: true, headers: { "Idempotency-Key": crypto.randomUUID() },
         json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
       });
-      const { createdBy } = run.firstRunId ? await this.#nodes.json(runPath(run.firstRunId), { signal }) : run;
+      const { createdBy } = run.firstRunId ? await this.#nodes.json(runPath(run.firstRunId), { signal, urgent: true }) : run;
       const hold = new Hold(this.#nodes, upkeep.appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
       // Without a claim, records do not relate their times to the log. So the clock of each such host includes all skips.
       if (run.skippedMs !== undefined) (hold.clock = new Clock({ skippedMs: 0 })).skipTo(run.skippedMs);

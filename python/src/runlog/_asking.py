@@ -44,7 +44,7 @@ class Asking:
             await self._levels.require(ENDINGS, "the timeout of a run")
         headers: Json = {"Idempotency-Key": uuid.uuid4() if key in (None, "") else key}
         if "startAt" in body:  # the node converts the time to its own clock
-            headers["Runlog-Now"] = round(wall_time())
+            headers["Runlog-Now"] = lambda: round(wall_time())
         try:
             return await self._create({"onBusy": "reject"} | body, headers)
         except RunlogError as error:

@@ -40,7 +40,18 @@ from ._serving import Serving
 from ._session import Session, Settings
 from ._summary import Summarize, summarizing
 from ._times import seconds_of, timeout_ms
-from ._typed import AnyAgent, Input, Result, RunId, TypedAgent, agent_of_id, name_of_agent, read_returned, typed_id, written_input
+from ._typed import (
+    AnyAgent,
+    Input,
+    Result,
+    RunId,
+    TypedAgent,
+    agent_of_id,
+    name_of_agent,
+    read_returned,
+    typed_id,
+    written_input,
+)
 from ._warnings import warn_once
 
 if TYPE_CHECKING:

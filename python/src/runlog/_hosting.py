@@ -300,7 +300,7 @@ class Hosting:
     async def _await_functions_while(self, waits: Callable[[Json], object], within: float | None = None) -> None:
         async def look() -> None:
             with contextlib.suppress(RunlogError):
-                while waits(await self._nodes.read(run_path(self._hold.run_id), patience=math.inf)):
+                while waits(await self._nodes.read(run_path(self._hold.run_id), patience=math.inf, urgent=True)):
                     await asyncio.sleep(_LOOK_TIME)
 
         if not (returned := self._hold.functions.returned()).done():
@@ -340,7 +340,7 @@ class Hosting:
         return await self._ended_run() if reason.code == "cancelled" else {}
 
     async def _ended_run(self) -> Json:
-        while not (run := await self._nodes.read(run_path(self._hold.run_id)))["ended"]:
+        while not (run := await self._nodes.read(run_path(self._hold.run_id), urgent=True))["ended"]:
             await asyncio.sleep(0.02)
         return run
 

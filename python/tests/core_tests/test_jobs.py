@@ -58,7 +58,7 @@ async def test_a_forced_retry_names_the_runs_that_it_passes(stage: Stage) -> Non
         assert retry.passed_run_ids == (webhook.run_id,)
 
         async def operator(run: runlog.Run) -> None:
-            assert await run.step("retry", lambda: log.retry(order.run_id, force=True)) == retry
+            assert await run.step("retry", lambda _: log.retry(order.run_id, force=True)) == retry
 
         assert (await log.record(operator)).status == "completed"
         await log.cancel(retry)

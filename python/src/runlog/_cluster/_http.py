@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import httpx
 
 CONNECT_TIME = 3.0
-MAX_IDLE_CONNECTIONS = 32
+MAX_IDLE_CONNECTIONS = 64
 
 Headers = Sequence[tuple[bytes, bytes]]
 

@@ -22,6 +22,7 @@ from ._connections import Connections
 from ._foreign import json_of, problem_of
 from ._http import Answer, InvalidRequest, NoAnswer, Request, Silence, ThroughProxy, Transport, needs_proxy
 from ._rejections import LookUp, settle
+from ._slots import ShortRequests
 
 PACKAGE_LEVEL = 15  # of the nodes that this package was released with
 T = TypeVar("T")
@@ -79,6 +80,7 @@ class Nodes:
         self._headers, self._own_headers = _encoded(headers), {} if own_headers is None else own_headers
         self._trust, self._has_proxy = access.trust(), needs_proxy(self._urls)
         self._transport: Transport = (ThroughProxy if self._has_proxy else Connections)(self._trust)
+        self._short = ShortRequests()
         self._closed = False
         self._reached = False  # whether runlog has ever answered
         self._served_since, self._served_last = 0.0, -math.inf  # of successes without a long pause between them
@@ -110,13 +112,21 @@ class Nodes:
         await self._transport.close()
 
     async def read(
-        self, path: str, query: Json | None = None, /, *, patience: float = 30.0, wait: float = 0.0, **more: object
+        self,
+        path: str,
+        query: Json | None = None,
+        /,
+        *,
+        patience: float = 30.0,
+        wait: float = 0.0,
+        urgent: bool = False,
+        **more: object,
     ) -> Json:
         """Sends a GET that sees all acknowledged writes. Parameters that are None are left out."""
         query = (query or {}) | {name.rstrip("_"): value for name, value in more.items()}
         query |= {"consistency": "linearizable", "waitMs": milliseconds(wait) or None}
         given = {name: str(one).lower() if isinstance(one, bool) else one for name, one in without_none(query).items()}
-        return await self.send("GET", f"{path}?{urlencode(given)}", patience=patience, wait=wait)
+        return await self.send("GET", f"{path}?{urlencode(given)}", patience=patience, wait=wait, urgent=urgent)
 
     async def send(
         self,
@@ -131,23 +141,30 @@ class Nodes:
         extra: Callable[[], float] = lambda: 0.0,
         look_up: LookUp | None = None,
         is_unknown: bool = False,
+        urgent: bool = False,
     ) -> Json:
         """Returns the JSON of the answer, or raises RunlogError.
 
         It gives up when `patience` and the `extra` time are over and it has tried each node. `wait` is the time for
         which the request asks the node to wait. It does not repeat a request that gets one of the `final` codes. If a
         proxy rejects the request, `look_up` finds its outcome. `is_unknown` says that the caller has made an attempt.
+        An `urgent` request does not wait for a connection. A header can be a function, which each attempt calls.
         """
         content = to_bytes(body) if isinstance(body, dict) else body or b""
-        encoded = _encoded({"Accept": "application/json", **(headers or {})})
+        headers = {"Accept": "application/json", **(headers or {})}
+        slots = self._short.slots_for(method, path, headers, at_once=urgent or wait > 0)
         deadline, pages = time.monotonic() + patience, Pages()
         late = _LATE_TIME if wait and patience == math.inf else _ANSWER_TIME
         short, failures = self._short_attempts(path), 0
         while True:
             failures += 1
+            deadline = await slots.take(deadline)
             url, silence = self.current, _silence(len(content), wait + (min(late, _SHORT_TIME) if short else late))
             try:
-                answer, data = await self._fetch(Request(method, url, path, encoded, content, silence, moves=wait > 0))
+                with slots.attempt():
+                    request = Request(method, url, path, _encoded(headers), content, silence, moves=wait > 0)
+                    answer, data = await self._fetch(request)
+                    slots.note_answer(answer.status)
             except InvalidRequest:
                 raise RunlogError("bad_request", "a key or a producer contains control characters") from None
             except NoAnswer as error:
@@ -316,7 +333,7 @@ class Nodes:
 
 
 def _encoded(headers: Mapping[str, object]) -> list[tuple[bytes, bytes]]:
-    return [(name.encode(), str(value).encode()) for name, value in headers.items()]
+    return [(name.encode(), str(value() if callable(value) else value).encode()) for name, value in headers.items()]
 
 
 def _silence(size: int, answer_time: float) -> float:

@@ -334,6 +334,7 @@ class Leases:
         try:
             # A ticket for one thread may acquire a run of it, but may not name a run when it creates one.
             run = await find_run(self._nodes, run_id, patience=_patience(wait))
+            asked = time.monotonic()  # that read can have waited for a connection
             if run is None and agent is not None:
                 raise RunlogError("run_not_found", f"run {run_id} does not exist. Only `ask` gives a run an agent")
             if run is None:
@@ -348,7 +349,7 @@ class Leases:
         body = without_none({"runId": run_id, "threadId": thread_id, **new})
         body |= {**self.terms(), "takeoverMs": milliseconds(self.takeover), "retries": True}
         key = {"Idempotency-Key": uuid.uuid4()}
-        return await self._nodes.send("POST", "/v1/runs", body, headers=key, patience=_patience(wait))
+        return await self._nodes.send("POST", "/v1/runs", body, headers=key, patience=_patience(wait), urgent=True)
 
     async def _take(self, run_id: str, agent: str | None, wait: float) -> Json:
         held = min(wait, 10.0)
