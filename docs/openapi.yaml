@@ -497,6 +497,7 @@ paths:
         further reasons do not count: later_step (the agent began the step in the field step after the failure that has ended
         it), cleaned_up (a deferred child has started), and child (a call would fail again, because its child is cancelled,
         deleted or cannot be retried). childRunId says that the reason is in that child. Only writers get step and childRunId.
+        force also passes later runs that have ended without a step, a child, a tool call or a reply. passedRunIds names them.
         With from, there are also no_such_step and cannot_undo. A refusal that force would pass then has again.names: up to 100
         steps that may run again. again.omitted counts the others.
       requestBody:
@@ -579,7 +580,7 @@ paths:
         - {name: summary, in: query, description: Add a summary to each row., schema: {type: boolean, default: false}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: cursor, in: query, description: The nextCursor of the previous page., schema: {type: string}}
-        - {name: children, in: query, description: "With failed, the list has the thread of a child only if its newest run has failed or is lost.", schema: {type: string, enum: [all, failed], default: all}}
+        - {name: children, in: query, description: "With failed, the list has the thread of a child only if its newest run has failed or is lost. With none, it has no thread of a child.", schema: {type: string, enum: [all, failed, none], default: all}}
         - {name: agent, in: query, description: Only threads whose newest run has this agent., schema: {$ref: "#/components/schemas/Id"}}
         - {name: since, in: query, description: "Only threads whose last activity was at this time or later, in milliseconds since 1970-01-01 UTC.", schema: {$ref: "#/components/schemas/Number"}}
         - {name: until, in: query, description: Only threads whose last activity was before this time., schema: {$ref: "#/components/schemas/Number"}}
@@ -945,7 +946,8 @@ paths:
       description: >-
         The duration of a call lasts from its start to its result. Interrupted calls have none, and neither have calls
         whose result is in a later run. A failure in such a later run still counts for the tool. If complete is false,
-        ask again, or send since as until to count the older runs.
+        ask again, or send since as until to count the older runs. A child counts only if it matches the filters itself.
+        threadPrefix selects callers with their children.
       parameters:
         - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
         - $ref: "#/components/parameters/ThreadPrefix"
@@ -2665,7 +2667,7 @@ components:
           schema:
             allOf:
               - $ref: "#/components/schemas/Run"
-              - {type: object, required: [created], properties: {created: {type: boolean}, skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}}}
+              - {type: object, required: [created], properties: {created: {type: boolean}, passedRunIds: {type: array, items: {type: string}, description: "The later runs that a forced retry has passed. Send their messages again."}, skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}}}
     Schedule:
       description: The schedule.
       content:

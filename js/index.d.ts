@@ -358,7 +358,10 @@ export interface RunListOptions<Name = string> extends Omit<RunFilter<Name>, "to
 }
 
 /** The filters apply to a thread's id, its metadata, its last activity, and the agent of its newest run. */
-export type ThreadListOptions<Name = string> = Omit<RunListOptions<Name>, "threadPrefix" | "threadId" | "status" | "minDurationMs">;
+export type ThreadListOptions<Name = string> = Omit<RunListOptions<Name>, "threadPrefix" | "threadId" | "status" | "minDurationMs"> & {
+  /** `false` leaves out the threads of child runs, such as sub-agents and deferred work. It needs a cluster with level 15. */
+  children?: boolean;
+};
 
 export interface ListedThread {
   threadId: string;
@@ -895,11 +898,12 @@ export declare class Runlog {
   /**
    * Creates the run that continues a failed or lost one. Finished steps do not run again. Two calls make one run. Rejects with
    * `not_retryable`, for example if the thread has gone on. The `problem` has the `reason`. `force` accepts a run whose work may
-   * have been undone: by a step that began after the failure (`later_step`), or by a deferred child (`cleaned_up`).
+   * have been undone: by a step that began after the failure (`later_step`), or by a deferred child (`cleaned_up`). It also passes later
+   * runs that have ended without a step, a child, a tool call or a reply. They are in `passedRunIds`: send their messages again.
    *
    * `from` names a top-level step, such as `"model#2"`. That step runs again, too, and so does all that came after it. Nothing is undone.
    */
-  retry<T = any>(runId: RunId<T>, options?: { force?: boolean; from?: string; signal?: AbortSignal }): Promise<{ runId: RunId<T>; threadId: string }>;
+  retry<T = any>(runId: RunId<T>, options?: { force?: boolean; from?: string; signal?: AbortSignal }): Promise<{ runId: RunId<T>; threadId: string; passedRunIds?: string[] }>;
   /**
    * Claims the runs that were created without a host, and answers them, also if the process that began an answer has died. Any
    * number of processes can serve. Resolves after `drain`, `close` or `idleMs`, or when the signal aborts. Rejects if the
@@ -976,7 +980,7 @@ export declare class Runlog {
    * A page can have a `cursor` although it has no hits. Repeat the call with that cursor until there is none.
    */
   search(words: string, options?: SearchOptions<string | Agent>): Promise<SearchPage>;
-  /** Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours. */
+  /** Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours. To count children with their callers, select by `threadPrefix`. */
   stats(options?: RunFilter<string | Agent> & { signal?: AbortSignal }): Promise<Stats>;
   /** Yields threads, the one with the newest activity first. It reads the next page when you need it. */
   threads(options?: ThreadListOptions<string | Agent>): AsyncGenerator<ListedThread, void, void>;
