@@ -38,7 +38,9 @@ func TestForcePassesIdleRuns(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	h.hostedTurn("a", "", records(`{"begin":"reserve#1"}`, `{"step":"reserve#1","value":1}`)+agentFailed)
-	h.hostedTurn("hook", "", records(`{"begin":"%summary#1"}`, `{"step":"%summary#1","value":null}`)+`{"type":"CUSTOM","name":"n","value":1}`+"\n"+finished())
+	h.hostedTurn("hook", "", records(`{"begin":"%summary#1"}`, `{"step":"%summary#1","value":null}`)+
+		`{"type":"ACTIVITY_SNAPSHOT","messageId":"s","activityType":"runlog.summary","content":{"text":"GIST","before":"hook"}}
+{"type":"CUSTOM","name":"n","value":1}`+"\n"+finished())
 	h.hostedTurn("broken", `,"parentRunId":"a"`, records(`{"failure":{"name":"TypeError"}}`)+agentFailed)
 	h.ask("unseen", "t", "")
 	h.hasMovedOn("a", withForce)

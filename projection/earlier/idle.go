@@ -30,6 +30,8 @@ func showsWork(r *Run, e event.Record) bool {
 		return false
 	case "TEXT_MESSAGE_START", "TEXT_MESSAGE_CHUNK":
 		return textOf(e.Raw, "role") != "user"
+	case "ACTIVITY_SNAPSHOT":
+		return textOf(e.Raw, "activityType") != "runlog.summary"
 	}
 	return true
 }
