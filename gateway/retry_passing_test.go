@@ -123,6 +123,7 @@ func TestPassingNeedsTheChildrenOfTheRetry(t *testing.T) {
 				h.end("a", records(`{"begin":"call#1"}`, c.record)+agentFailed)
 				h.end(h.claimOne("child"), agentFailed)
 				h.hostedTurn("idle", "", finished())
+				h.flush()
 				if fate != "kept" {
 					h.must(204, "DELETE", "/v1/runs/"+childOf("t", key), "")
 				}

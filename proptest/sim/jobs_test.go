@@ -75,6 +75,9 @@ func (s *simulation) planJobs(g *program.Generator) {
 		for _, a := range chat {
 			a.thread = event.ThreadID(tenant) + a.thread
 			s.setTerms(d, a.job, terms{agent, anyPriority(d), s.keptBy == byOption})
+			if hook := s.jobs[a.job.Label+webhookMark]; hook != nil {
+				s.terms[hook] = s.terms[a.job]
+			}
 		}
 	}
 	for n := range pick(d, 0, 1, 1, 2) {

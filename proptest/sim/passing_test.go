@@ -21,7 +21,9 @@ func (s *simulation) sendWebhook(failed *run, job *program.Job) {
 	if hook == nil || failed.id != event.RunID(job.Label) {
 		return
 	}
-	r, err := s.create(client.NewRun{RunID: event.RunID(hook.Label), ThreadID: failed.thread, OnBusy: "reject"}, hook, inputOf(hook))
+	n, terms := client.NewRun{RunID: event.RunID(hook.Label), ThreadID: failed.thread, OnBusy: "reject"}, s.terms[hook]
+	n.Agent, n.KeepWaiting, n.Priority = terms.agent, terms.keepWaiting, terms.priority
+	r, err := s.create(n, hook, inputOf(hook))
 	s.note(failed.thread, fmt.Sprintf("%s has come: %v", hook.Label, verdict(err)), nil)
 	if s.expect(failed.thread, err, event.ErrThreadBusy); err == nil {
 		select {

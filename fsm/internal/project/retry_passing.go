@@ -45,9 +45,9 @@ func (rd *RetryReader) isIdle(log *earlierLog, id event.RunID) (idle bool, err e
 	if idle, err = earlier.IsIdle(log, r); !idle || err != nil {
 		return false, err
 	}
-	err = read.EachRun(log.ctx, rd.state, event.RunQuery{Caller: id}, func(*stored.Run) bool { // its head shows no deferred child
-		idle = false
-		return false
+	err = read.EachRun(log.ctx, rd.state, event.RunQuery{Caller: id}, func(other *stored.Run) bool { // its head shows no deferred child
+		idle = other.Caller() != id
+		return idle
 	})
 	return idle, err
 }
