@@ -27,6 +27,10 @@ type answer struct {
 
 func (a answer) equals(b answer) bool { return a.status == b.status && equalJSON(a.payload, b.payload) }
 
+func (a answer) approves() bool {
+	return a.status == string(event.InterruptResolved) && (string(a.payload) == "true" || string(scan.Member(a.payload, "approved")) == "true")
+}
+
 // dialogue has the questions and answers of a thread at the start of the present run.
 type dialogue struct {
 	present *Run

@@ -20,7 +20,7 @@ func findTools(log Log, d *dialogue, journals []*journal) ([]*step, error) {
 	f := &toolFinder{dialogue: d, log: log, transcripts: map[*Run]projection.Fold{nil: projection.New(projection.KindTranscript)}}
 	var tools []part
 	for _, j := range journals {
-		for _, p := range j.tools() {
+		for _, p := range f.toolsOf(j) {
 			if id, _ := callOf(p.name); hidesOutput(p.name) && f.wasReopened(j.run) && !f.meant(j.run, id).Known {
 				j.noTools[p.name] = true // an agent can call its own step "execute:plan"
 			} else {
@@ -54,12 +54,12 @@ func findTools(log Log, d *dialogue, journals []*journal) ([]*step, error) {
 	return steps, f.err
 }
 
-// tools returns a part for each tool whose call the run had not made.
-func (j *journal) tools() (tools []part) {
+// toolsOf returns a part for each tool whose call the run had not made.
+func (f *toolFinder) toolsOf(j *journal) (tools []part) {
 	places := map[string]int{} // in tools, or -1
 	for _, r := range j.records {
 		_, isTool := callOf(r.name)
-		if _, seen := places[r.name]; isTool && !seen && r.ownCall {
+		if _, seen := places[r.name]; isTool && !seen && r.ownCall && !f.hasFinishedEdit(j, r) {
 			places[r.name] = -1
 		} else if isTool && !seen {
 			places[r.name], tools = len(tools), append(tools, part{run: j.run, name: r.name})
@@ -74,6 +74,19 @@ func (j *journal) tools() (tools []part) {
 	return slices.DeleteFunc(tools, func(p part) bool {
 		return j.run.Status == event.StatusWaiting && !slices.ContainsFunc(p.records, func(r *record) bool { return r.name == p.name && r.kind != begin })
 	})
+}
+
+// hasFinishedEdit reports whether a tool has finished an approved call that its run had only started again, as it does for an
+// approver's edit. first is the first record of the tool. Once a call has a result, its id starts a new call.
+func (f *toolFinder) hasFinishedEdit(j *journal, first *record) bool {
+	isSuccess := func(r *record) bool { return r.name == first.name && r.kind == success }
+	if first.result != 0 || !f.wasReopened(j.run) || !slices.ContainsFunc(j.records, isSuccess) {
+		return false
+	}
+	id, _ := callOf(first.name)
+	call := f.meant(j.run, id)
+	return slices.ContainsFunc(f.answersAbout(f.answers[j.run], call.ID), answer.approves) &&
+		!projection.CallWithID(f.transcript(j.run.Follows), call.ID).Answered
 }
 
 // openCalls returns the calls that the open questions name, and those that a run has begun after it had answered one.
