@@ -91,7 +91,7 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
 
 /**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
- * docs/reference/errors.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged`, `context_lost`, `interrupt_outdated`, `no_first_input` or `callback_failed`.
+ * docs/reference/errors.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged`, `context_lost`, `interrupt_outdated`, `edit_not_supported`, `approved_call_skipped`, `no_first_input` or `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -394,6 +394,11 @@ export interface Interrupt {
   byRunId?: string;
   /** The `payload` of the answer. */
   response?: unknown;
+  /**
+   * The call as the approver saw it, without any edit. `arguments` is JSON text. In `run.history()`, the interrupts that this run has
+   * resolved have it. Take the arguments from here, because later runs can change the call in the messages.
+   */
+  toolCall?: { name: string; arguments: string };
   [member: string]: unknown;
 }
 
@@ -402,7 +407,6 @@ export interface ListedInterrupt extends Interrupt {
   agent?: string;
   /** In milliseconds since 1970. */
   askedAt: number;
-  toolCall?: { name: string; arguments: string };
 }
 
 export interface InterruptOptions {
@@ -548,7 +552,7 @@ export interface RecordContext extends StepRunner {
   readonly tail: number;
   /** Makes the run end as `waiting`. The `input.resume` of the next run has the answer. */
   interrupt(id: string, details?: InterruptOptions): void;
-  /** The branch of this run, up to its question. */
+  /** The branch of this run, up to its question. It throws `interrupt_outdated` if the run approves a call of another branch. */
   history(): Promise<History>;
 }
 

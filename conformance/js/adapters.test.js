@@ -494,6 +494,13 @@ for (const [name, framework] of Object.entries(frameworks)) {
       });
     }
 
+    it("an approval with a message pays once, also after a takeover and a retry", async () => {
+      const { thread, agent, paid, approvals } = await askTwice("unique");
+      await thread.turn({ ...agent, onModel: () => thread.leave() }, { ...question(), resume: [approvals.get(900)] });
+      assert.equal((await thread.host({ ...agent, onModel: () => assert.fail("the model fails") })).status, "failed");
+      assert.deepEqual([(await thread.retry(agent)).status, paid, thread.seen.results[1]], ["completed", [900], "paid 900"]);
+    });
+
     it("an approval that is sent again does not count for a later call with the same id", async () => {
       const thread = new Thread(framework);
       const agent = { plan: [], approve: ["pay"], tools: { pay: () => "paid" } };

@@ -2,7 +2,7 @@
 
 /**
  * @typedef {Instruction[]} Program
- * @typedef {Step | Quick | Pause | Sleep | Parallel | Race | Changed | Ignore | Try | Wait | Return | Fail | Native | Spent | { op: "history" | "prompt" | "inputs" }} Instruction
+ * @typedef {Step | Quick | Pause | Sleep | Parallel | Race | Changed | Ignore | Try | Wait | Return | Fail | Native | Spent | { op: "history" | "prompt" | "inputs" | "approved" }} Instruction
  *
  * @typedef {object} Step Its function gets a new word from the test, performs `inner`, waits at its gate and returns the word.
  * It throws the word if the test opens the gate with "fail".
@@ -150,3 +150,6 @@ export const stepsOf = (program) => instructionsOf(program).filter((it) => it.op
 
 /** gatesOf returns the labels of the gates, in an order in which they can be opened. @param {Program} program */
 export const gatesOf = (program) => instructionsOf(program).flatMap((it) => (it.op === "step" || it.op === "tool" || it.op === "pause" ? [it.label] : []));
+
+/** Tells the `toolCall` of each interrupt of the history that has one. @type {Instruction} */
+export const approved = { op: "approved" };

@@ -9,6 +9,7 @@
 import { after, before, describe, it } from "node:test";
 import { startCluster } from "../../js/tests/stage.js";
 import { approvals, playApproval } from "./approvals.js";
+import { approvedCallsOf } from "./approved-calls.js";
 import { deploys, playDeploy } from "./deploys.js";
 import { cancels } from "./endings/cancels.js";
 import { continuing } from "./endings/continuing.js";
@@ -185,7 +186,7 @@ function* habitCells() {
 }
 
 describe("steps", { concurrency: true }, () => {
-  group("kills", 72, [...inPairs(kills), ...inPairs(forEveryPair, [...pairs, ...otherPairs]), ...orders()]);
+  group("kills", 72, [...inPairs(kills), ...inPairs(forEveryPair, [...pairs, ...otherPairs]), ...orders(), ...languages.flatMap(approvedCallsOf)]);
   group("deploys with long waits", 72, inPairs(slowDeploys));
   group("hosts with old code", 6, inEachLanguage({ rollouts }));
   group("a kill after a write", STEPS_WAITS === "all" ? 4 : 12, inPairs(cutsOf, cutPairs));

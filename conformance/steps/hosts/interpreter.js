@@ -89,6 +89,7 @@ export class Interpreter {
       case "try": return this.#try(it);
       case "prompt": return tell(job, "history", await historyFor(run, "openai"));
       case "history": return tell(job, "history", { messages: (await run.history()).messages });
+      case "approved": return tell(job, "got", { label: "approved", value: (await run.history()).interrupts.flatMap(({ toolCall }) => toolCall ?? []) });
       case "inputs": return tell(job, "got", { label: "inputs", value: inputsOf(run) });
       case "fail": throw it.panics ? "the program fails" : new Error("the program fails");
     }

@@ -126,6 +126,9 @@ class Interpreter:
                 tell(job, "history", **await history_for(run, "openai"))
             case "history":
                 tell(job, "history", messages=run.messages)
+            case "approved":
+                interrupts = (await run.history())["interrupts"]
+                tell(job, "got", label="approved", value=[one["toolCall"] for one in interrupts if "toolCall" in one])
             case "inputs":
                 tell(job, "got", label="inputs", value=[run.input, _first_input(run)])
             case "fail":

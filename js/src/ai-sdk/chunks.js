@@ -1,7 +1,8 @@
 // The events of a run as the chunks of a UI message stream.
+import { findCall } from "../conversation/call-ids.js";
 import { isWithdrawal } from "../events.js";
 import { parsed } from "../json.js";
-import { findCall, isPart, markOf, resultState } from "./marks.js";
+import { isPart, markOf, resultState } from "./marks.js";
 import { beginsStep } from "./ui-messages.js";
 
 /**

@@ -4,16 +4,17 @@ import { attachmentsOf, withNotes } from "../conversation/attachments.js";
 import { openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/instructions.js";
 import { onlyClosesOlder } from "../conversation/questions.js";
+import { fallback } from "../error.js";
 import { refuseMistakes } from "../options/names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
-import { checkApprovals, checkApprovedCalls, withRealApprovals } from "./approvals.js";
+import { checkApprovals, withRealApprovals } from "./approvals.js";
+import { endOfReply, expectCalls, isApprovedIn, promptOf, withCallAsShown } from "./approved-calls.js";
 import { Loop } from "./loop.js";
 import { durableModel, silentModel } from "./model.js";
-import { toModelMessages } from "./model-messages.js";
 import { Steering } from "./steer.js";
 import { durableRepair, durableTool } from "./tools.js";
 import { passedOver } from "./ui-messages.js";
-/** @import { Steps } from "../types.js" */
+/** @import { History, Steps } from "../types.js" */
 
 /** The steps of the runs that are in an `invoke`. @type {WeakSet<object>} */
 const invoking = new WeakSet();
@@ -43,20 +44,28 @@ export async function invoke(run, agent, given = {}) {
     /** @type {ReturnType<typeof run.history> | undefined} */
     let read;
     const history = () => (read ??= run.history());
+    const approved = await approvedCallsOf(run, loop, history);
     if (options.messages === undefined && options.prompt === undefined) {
       const { messages, interrupts } = withNewestAnswers(await history(), run.runId);
       const conversation = { messages: [...messages, ...steering.taken], interrupts }; // an earlier `invoke` of this run can have taken some
       const denied = passedOver(conversation);
       const decided = interrupts.filter(({ byRunId }) => byRunId === run.runId).map(({ interrupt }) => interrupt.toolCallId);
-      checkApprovedCalls(conversation, run.runId);
+      options.messages = await promptOf(run[stepsMember].approved, approved, conversation, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
       loop.isIdle = onlyClosesOlder(conversation, run.runId) && (await loop.scope.changed("runlog.idle"));
       for (const toolCallId of denied) loop.deny(toolCallId);
       loop.takenIds = new Set(openCallIds(messages, [...denied, ...decided]));
-      options.messages = await toModelMessages(conversation, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
     }
-    for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = await withRealApprovals(options[name], run.runId, history, Boolean(approvalsNeed));
+    for (const name of ["messages", "prompt"].filter((name) => Array.isArray(options[name]))) {
+      const messages = approved.reduce(withCallAsShown, [...options[name]]), end = endOfReply(messages);
+      const hidesApproval = end < messages.length && approved.some((call) => isApprovedIn(messages, call));
+      if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.held = messages.splice(end);
+      options[name] = await withRealApprovals(messages, run.runId, history, Boolean(approvalsNeed), approved);
+    }
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
-    const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, (settings) => withSteps(loop, steering, settings, noRepeat, notesOf(run[stepsMember], history, steering)));
+    const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, (settings) => {
+      expectCalls(run[stepsMember].approved, approved, settings);
+      return withSteps(loop, steering, settings, noRepeat, notesOf(run[stepsMember], history, steering));
+    });
     await loop.steps.run(() => loop.follow(result.fullStream));
     loop.scope.answerWith(result, () => ((options.output ?? agent.settings?.output) && !loop.isIdle ? result.output : result.text));
     return result;
@@ -65,6 +74,20 @@ export async function invoke(run, agent, given = {}) {
     loop.steps.close();
     letGo();
   }
+}
+
+/**
+ * approvedCallsOf returns the approved calls that neither the agent nor an earlier loop has executed.
+ * @param {any} run
+ * @param {Loop} loop
+ * @param {() => Promise<History>} readHistory
+ */
+async function approvedCallsOf(run, { scope }, readHistory) {
+  const { runId } = run, steps = /** @type {Steps} */ (run[stepsMember]), resume = await steps.decisions();
+  const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden"))); // a ticket can be for one run
+  if (!history) return [];
+  const calls = await steps.approved.find(withNewestAnswers(history, runId), { runId, resume }, { isYes: (payload) => payload?.approved === true });
+  return calls.filter(({ id }) => scope.countOf(`tool:${id}`) === 0);
 }
 
 /**

@@ -1,5 +1,4 @@
 // What the events of the AI SDK carry in their metadata, so that its messages can be built again.
-import { asSent } from "../cluster/history.js";
 import { parsed } from "../json.js";
 
 /**
@@ -64,11 +63,3 @@ export function resultState({ content, metadata, error }) {
   const output = typeof content === "string" && !metadata?.["runlog.text"] ? parsed(content) : undefined;
   return { state: "output-available", output: output === undefined ? content : output };
 }
-
-/**
- * findCall returns the one of these ids that names the same call. Events have the ids that the model has sent, but a
- * transcript makes them unique.
- * @param {string[]} ids the oldest first
- * @param {string} id
- */
-export const findCall = (ids, id) => (ids.includes(id) ? id : ids.findLast((other) => asSent(other) === asSent(id)));

@@ -16,6 +16,8 @@ export class Steering {
   #added = [];
   /** The AG-UI messages that this loop and the ones before it have taken. */
   taken;
+  /** The model messages that came with an approval. They follow the results of the approved calls. @type {any[]} */
+  held = [];
 
   /**
    * @param {RecordContext} run
@@ -36,6 +38,7 @@ export class Steering {
    */
   async messagesFor(step) {
     if ("initialMessages" in step) this.#added = []; // since version 7, the SDK keeps the messages of the call before
+    if (this.held.length > 0) this.#added.push({ at: step.messages.length, messages: this.held.splice(0) });
     const inputs = await this.#read();
     if (inputs.length > 0) this.#added.push({ at: step.messages.length, messages: await this.#take(inputs) });
     const all = [...step.messages];

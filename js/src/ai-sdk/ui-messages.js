@@ -1,6 +1,7 @@
 // AG-UI messages as UI messages of the AI SDK.
+import { findCall } from "../conversation/call-ids.js";
 import { parsed } from "../json.js";
-import { findCall, isPart, markOf, resultState } from "./marks.js";
+import { isPart, markOf, resultState } from "./marks.js";
 /** @import { History } from "../types.js" */
 /** @import { Mark } from "./marks.js" */
 

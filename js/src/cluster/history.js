@@ -1,7 +1,8 @@
 // The history of a branch: a run and the runs that it follows. All ids are those of the cluster.
-import { isApprovedBy } from "../conversation/questions.js";
+import { decisionsIn, isApprovedBy } from "../conversation/questions.js";
 import { hasCode } from "../error.js";
 import { hasSummary, isStepRecord } from "../events.js";
+import { checkBranch, resolutionOf, withAskedCalls } from "./asked-calls.js";
 import { copiesOf } from "./copies.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
 /** @import { History, Hold, Init, Json, Nodes, RunInfo, ThreadInfo } from "../types.js" */
@@ -100,19 +101,21 @@ function onPage(interrupts, messages, isNewest) {
  * readQuestion returns the history up to the question of a run, for its host.
  * @param {Nodes} nodes
  * @param {Hold} hold
- * @param {Json} [input] of a run whose RUN_STARTED is not in the log yet
+ * @param {Json} [input] of the run. Its RUN_STARTED need not be in the log yet
  * @returns {Promise<History>}
  */
 export async function readQuestion(nodes, hold, input = {}) {
   const { runId, threadId, tail, signal } = hold;
   const init = { signal, patienceMs: Infinity };
-  const branch = await readBranch(nodes, await readThread(nodes, threadId, init), { ...init, runId: firstRunOf(hold), at: Math.min(tail, 1), ...hold.view });
+  const thread = await readThread(nodes, threadId, init), run = { runId, resume: decisionsIn(input) };
+  const branch = await readBranch(nodes, thread, { ...init, runId: firstRunOf(hold), at: Math.min(tail, 1), ...hold.view });
   const { messages } = branch;
+  checkBranch(thread.interrupts, [...branch.runIds, runId], run);
   if (hold.view && hasSummary(messages)) {
     const shown = new Set(onPage(branch.interrupts, messages, true));
-    branch.interrupts = branch.interrupts.filter((asked) => shown.has(asked) || asked.byRunId === runId);
+    branch.interrupts = branch.interrupts.filter((asked) => shown.has(asked) || asked.byRunId === runId || resolutionOf(asked, run));
   }
-  const interrupts = await withCutOff(nodes, branch, init);
+  const interrupts = await withAskedCalls(nodes, await withCutOff(nodes, branch, init), run, init);
   if (tail > 0) return { messages, interrupts };
   const known = new Set(messages.map(({ id }) => id));
   return {

@@ -55,3 +55,11 @@ export function numberedCalls() {
     },
   };
 }
+
+/**
+ * findCall returns the one of these ids that names the same call. Events have the ids that the model has sent, but a
+ * transcript makes them unique.
+ * @param {string[]} ids the oldest first
+ * @param {string} id
+ */
+export const findCall = (ids, id) => (ids.includes(id) ? id : ids.findLast((other) => asSent(other) === asSent(id)));

@@ -1,4 +1,6 @@
 // Who may answer a question, in which form, and what an answer means.
+import { RunlogError } from "../error.js";
+import { isObject } from "../json.js";
 import { wrong } from "../options/checks.js";
 import { openCallIds } from "./call-ids.js";
 
@@ -48,6 +50,9 @@ export const expectsApproval = (interrupt) => interrupt?.metadata?.[expectsKey] 
 /** askedBy returns the metadata with which an answer counts only for the interrupt of one run. @param {string} runId */
 export const askedBy = (runId) => ({ "runlog.askedBy": runId });
 
+/** decisionsIn returns the `resume` of an input. In a lenient run, that can be anything. @param {any} input @returns {Array<Record<string, any>>} */
+export const decisionsIn = (input) => (Array.isArray(input?.resume) ? input.resume.filter(isObject) : []);
+
 /** approves reports whether the payload of an answer is a clear yes. @param {any} payload */
 export const approves = (payload) => payload === true || payload?.approved === true;
 
@@ -61,6 +66,10 @@ export const refuses = (payload) => payload === false || [false, null, 0, "", "f
  * @param {string} runId
  */
 export const isApprovedBy = ({ byRunId, status, response }, runId) => byRunId === runId && status === "resolved" && approves(response);
+
+/** @param {string} interruptId */
+export const outdatedApproval = (interruptId) =>
+  new RunlogError("interrupt_outdated", `The approved call cannot run, because the conversation has gone on without it. Cancel the interrupt ${interruptId}.`);
 
 /**
  * onlyClosesOlder reports whether a run only denies or cancels interrupts of older turns, while the newest call still waits.

@@ -4,7 +4,7 @@ import { readRun } from "../cluster/nodes.js";
 import { readPrompt } from "../cluster/prompt.js";
 import { readRejected } from "../conversation/attachments.js";
 import { EarlierRecords } from "../conversation/earlier-records.js";
-import { expecting, expectsApproval, isRestricted, needsOf, restricted } from "../conversation/questions.js";
+import { decisionsIn, expecting, expectsApproval, isRestricted, needsOf, restricted } from "../conversation/questions.js";
 import { RunlogError, hasCode } from "../error.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
 import { Clock } from "../holding/clock.js";
@@ -27,6 +27,7 @@ import { plainJson } from "../values.js";
 import { warnOnce } from "../warnings.js";
 import { Activity } from "./activity.js";
 import { Admission } from "./admission.js";
+import { ApprovedCalls } from "./approved-calls.js";
 import { expiryOf, nameOf } from "./arguments.js";
 import { Abandoned } from "./errors.js";
 import { abortedEarlier, endingWith } from "./inbox.js";
@@ -96,6 +97,7 @@ export class Steps {
   constructor(nodes, hold, options) {
     this.#nodes = nodes;
     this.#hold = hold;
+    this.approved = new ApprovedCalls(nodes, hold);
     this.#options = options;
     this.runId = hold.runId;
     this.remains = remainsOf(this);
@@ -204,6 +206,11 @@ export class Steps {
   /** input returns what the run was created with. Call it after `ready`. */
   input() {
     return this.keep(() => readInput(this.#nodes, this.#hold));
+  }
+
+  /** decisions returns the `resume` of the run. Call it after `ready`. @returns {Promise<Json[]>} */
+  async decisions() {
+    return decisionsIn(this.#options.input ?? (this.#journal.mayAnswer && (await this.input())));
   }
 
   /** Whether the cluster is known to hide step records from readers. An old one would show them. */
@@ -404,6 +411,7 @@ export class Steps {
     }
     if (this.#hold.probe) await this.#hold.probe.ends();
     if (returned && !this.#hold.test) await checkQuestions(this.#nodes, this.#hold, this.#root.notes, this.#journal.calls);
+    if (returned && !this.#hold.test?.onlyReads) await this.approved.check((id) => this.toolPlaces.has(id) || (this.asksAbout(id) && !this.hasCall(id)));
     const asked = returned ? this.#root.notes.map(({ interrupt }) => interrupt) : [];
     if (asked.some(expectsApproval)) await this.#options.level.need(lifetimesLevel, "a question that expects an approval", this.#hold.signal, Infinity);
     if (asked.some(isRestricted)) await this.#options.level.need(retriesLevel, "a question that needs write", this.#hold.signal, Infinity); // an older node lets everybody answer

@@ -1,7 +1,8 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
-import { asSent, withNewestAnswers } from "../cluster/history.js";
+import { callIn } from "../cluster/asked-calls.js";
+import { withNewestAnswers } from "../cluster/history.js";
 import { withNotes } from "../conversation/attachments.js";
-import { openCallIds } from "../conversation/call-ids.js";
+import { findCall, openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/instructions.js";
 import { isApprovedBy, isRestricted, needsOf, onlyClosesOlder, restricted } from "../conversation/questions.js";
 import { callEvents, resultEvent } from "../events.js";
@@ -9,12 +10,13 @@ import { refuseMistakes } from "../options/names.js";
 import { withResults } from "../records/earlier.js";
 import { LoopSteps } from "../steps/loop-steps.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
+import { askedId, settling, withCallAsShown } from "./approved-calls.js";
 import { toChatMessages, withPartsMark } from "./chunks.js";
 import { asAnswered } from "./layout.js";
 import { ModelCalls, errorOf } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
 import { withWaitingCallsClosed } from "./turns.js";
-/** @import { History, Json, RecordContext } from "../types.js" */
+/** @import { History, Json, RecordContext, Steps } from "../types.js" */
 
 /**
  * invoke runs a chat. tanstack.d.ts describes it.
@@ -31,34 +33,71 @@ export async function invoke(run, chat, given) {
   const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const loop = new Loop(steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
-  const history = withNewestAnswers(await run.history(), run.runId);
+  const history = withIdsOfBranch(withNewestAnswers(await run.history(), run.runId));
   scope.restoreEarlier(loop.tools.context);
   loop.restrict(needsOf("approvalsNeed", approvalsNeed), history.interrupts, run.runId);
+  const runSteps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]), approved = await expectCalls(runSteps, history, run.runId, options);
   const passed = options.messages ? [] : passedOver(history);
   const decided = askedCalls(history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)));
   loop.model.takenIds = new Set([...askedCalls(history.interrupts).map(([asked]) => asked), ...openCallIds(history.messages)]);
   history.messages = withResults(history.messages, await loop.deny(passed.map(({ interrupt }) => interrupt.toolCallId)));
-  const input = run.input ?? (history.interrupts.length > 0 && (await /** @type {any} */ (run)[stepsMember].input())); // `record` gives none
+  const input = run.input ?? (history.interrupts.length > 0 && (await runSteps.input())); // `record` gives none
   const { resume: answers, parentRunId } = { ...input, ...options };
   const isOpen = (/** @type {string} */ id) => !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
   const resume = answers?.filter((/** @type {any} */ answer) => isOpen(answer.interruptId) && (options.messages || !closesOtherBranch(history, answer)));
   // Without an answer, `chat` would ask the newest interrupt again, and so replace the one that an approver sees.
   if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId)) return "";
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
-  const readable = withNotes(options.messages ?? withWaitingCallsClosed(history, resume ?? []), history.messages, await /** @type {any} */ (run)[stepsMember].rejected(history.messages, options.adapter.model));
+  const readable = withNotes(options.messages ?? withWaitingCallsClosed(history, resume ?? []), history.messages, await runSteps.rejected(history.messages, options.adapter.model));
   const messages = options.messages ? forModel(readable, allowUntrustedInstructions) : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
-  for (const call of editedCalls(history, resume, decided)) loop.tools.edits.set(call.toolCallId, callEvents(call));
+  const decisionOf = (/** @type {Json} */ { interrupt }) => resume?.find((/** @type {Json} */ { interruptId }) => interruptId === interrupt.id);
+  const resumed = approved.filter(decisionOf), { ended, ...settler } = settling(runSteps.approved, resumed);
+  for (const call of resumed) {
+    const { editedArgs = null } = decisionOf(call).payload ?? {}; // the program can pass its own `resume`
+    if (editedArgs !== null) loop.tools.edits.set(askedId(call.interrupt), editOf({ ...call, editedArgs }, history.messages));
+  }
   const letGo = scope.keepRun();
   steps.endWith(options.abortController?.signal);
   try {
-    return await steps.run(() => loop.follow(() => chat({
-      ...options, ...loop.options, messages: asAnswered(messages), stream: true, abortController: steps.controller,
-      runId: run.runId, threadId: run.threadId, resume, parentRunId: parentRunId ?? asked?.runId,
+    const text = await steps.run(() => loop.follow(() => chat({
+      ...options, ...loop.options, messages: asAnswered(approved.reduce(withCallAsShown, messages)), middleware: [...loop.options.middleware, settler],
+      stream: true, abortController: steps.controller, runId: run.runId, threadId: run.threadId, resume, parentRunId: parentRunId ?? asked?.runId,
     })));
+    ended();
+    return text;
   } finally {
     steps.close();
     letGo();
   }
+}
+
+/**
+ * withIdsOfBranch gives interrupts the ids that their calls have in the messages. They differ if only another branch has used an id before.
+ * @param {History} history
+ * @returns {History}
+ */
+function withIdsOfBranch({ messages, interrupts }) {
+  const ids = messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id);
+  return { messages, interrupts: interrupts.map((asked) => {
+    const toolCallId = asked.interrupt.toolCallId && findCall(ids, asked.interrupt.toolCallId);
+    return toolCallId ? { ...asked, interrupt: { ...asked.interrupt, toolCallId } } : asked;
+  }) };
+}
+
+/**
+ * expectCalls returns the approved calls that the run must execute. It throws if one of them cannot run.
+ * @param {Steps} steps
+ * @param {History} history
+ * @param {string} runId
+ * @param {Json} options of `chat`. Its messages can have a call that the history has lost
+ */
+async function expectCalls(steps, history, runId, { messages }) {
+  const calls = await steps.approved.find(history, { runId, resume: await steps.decisions() }, { isRequest: ({ metadata }) => metadata?.kind === "approval" });
+  for (const call of calls) {
+    if (call.isClosed && (!messages || isSettled(history, call.interrupt.id))) throw steps.approved.reject(call);
+    steps.approved.expect(call);
+  }
+  return calls;
 }
 
 /**
@@ -88,7 +127,7 @@ const closesOtherBranch = ({ interrupts }, { interruptId, status }) => status ==
 function isSettled({ messages, interrupts }, id) {
   const { toolCallId, metadata } = interrupts.find(({ interruptId }) => interruptId === id)?.interrupt ?? {};
   if (toolCallId === undefined || metadata?.kind === "client_tool") return false;
-  const call = messages.flatMap(({ toolCalls = [] }) => toolCalls).findLast((made) => asSent(made.id) === asSent(toolCallId));
+  const call = callIn(messages, toolCallId);
   return call !== undefined && messages.some((message) => message.toolCallId === call.id);
 }
 
@@ -99,26 +138,17 @@ function isSettled({ messages, interrupts }, id) {
  * @returns {Array<[string, string]>}
  */
 function askedCalls(interrupts) {
-  return interrupts.flatMap(({ interrupt: { toolCallId, metadata } }) =>
-    (toolCallId ? [[/** @type {any} */ (metadata)?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId, toolCallId]] : []));
+  return interrupts.flatMap(({ interrupt }) => (interrupt.toolCallId ? [[askedId(interrupt), interrupt.toolCallId]] : []));
 }
 
 /**
- * editedCalls returns the calls that are approved with other arguments.
- * @param {History} history
- * @param {any[] | undefined} resume
- * @param {Array<[string, string]>} decided
- * @returns {Array<Parameters<typeof callEvents>[0]>}
+ * editOf returns the events that give a call the arguments of its approver.
+ * @param {import("../steps/approved-calls.js").ApprovedCall} call
+ * @param {History["messages"]} messages
  */
-function editedCalls({ messages, interrupts }, resume, decided) {
-  return (resume ?? []).flatMap(({ interruptId, status, payload }) => {
-    if (status !== "resolved" || payload?.approved !== true || (payload.editedArgs ?? null) === null) return [];
-    const id = interrupts.find((asked) => asked.interruptId === interruptId)?.interrupt.toolCallId;
-    const caller = messages.findLast(({ toolCalls }) => toolCalls?.some((/** @type {any} */ call) => call.id === id));
-    const call = caller?.toolCalls.find((/** @type {any} */ made) => made.id === id);
-    const [toolCallId = id] = decided.find(([, logged]) => logged === id) ?? [];
-    return call ? [{ parentMessageId: caller?.id, toolCallId, toolCallName: call.function.name, args: JSON.stringify(payload.editedArgs), metadata: call.metadata }] : [];
-  });
+function editOf({ id, name, interrupt, editedArgs }, messages) {
+  const caller = messages.findLast(({ toolCalls }) => toolCalls?.some((/** @type {any} */ call) => call.id === id));
+  return callEvents({ parentMessageId: caller?.id, toolCallId: askedId(interrupt), toolCallName: name, args: JSON.stringify(editedArgs), metadata: callIn(messages, id)?.metadata });
 }
 
 /**

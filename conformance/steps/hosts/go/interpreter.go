@@ -69,6 +69,8 @@ func (j job) do(ctx context.Context, it instruction) (err error) {
 		return err
 	case "history":
 		return j.history(ctx)
+	case "approved":
+		return j.approved(ctx)
 	case "inputs":
 		return j.inputs(ctx)
 	case "fail":
@@ -280,6 +282,21 @@ func (j job) history(ctx context.Context) error {
 		messages = append(messages, m.Raw)
 	}
 	j.tell("history", details{"messages": messages})
+	return nil
+}
+
+func (j job) approved(ctx context.Context) error {
+	c, err := steps.History(ctx)
+	if err != nil {
+		return err
+	}
+	calls := []any{}
+	for _, i := range c.Interrupts {
+		if i.ToolCall != nil {
+			calls = append(calls, i.ToolCall)
+		}
+	}
+	j.tell("got", details{"label": "approved", "value": calls})
 	return nil
 }
 

@@ -1,0 +1,250 @@
+// A run executes each approved call as the asking run has stored it, or it fails. The tests judge by what the tool has got.
+// APPROVAL_SEEDS=500 plays more random chats.
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { runlog } from "@runlog/client";
+import * as aiSdk from "@runlog/client/ai-sdk";
+import * as tanstack from "@runlog/client/tanstack";
+import { tool } from "ai";
+import { z } from "zod";
+import { random, startCluster } from "../../js/tests/stage.js";
+import { frameworks } from "./frameworks.js";
+import { unique } from "./scripted-model.js";
+import { toolOf } from "./tanstack-agent.js";
+/** @import { ListedInterrupt, RecordContext, Runlog } from "@runlog/client" */
+/** @import { Agent, Framework } from "./frameworks.js" */
+
+/** @type {import("../../js/tests/stage.js").Cluster} */
+let cluster;
+/** @type {Runlog} */
+let log;
+before(async () => {
+  cluster = await startCluster({ single: true });
+  log = runlog(cluster.urls);
+});
+after(() => cluster.stop());
+
+/** The loop of the guide. It applies an approver's edit. @param {unknown} _ @param {RecordContext} run @param {Agent} agent */
+async function ownLoop(_, run, { tools, calls = [], input, callId = crypto.randomUUID(), onModel }) {
+  for (const { interrupt, toolCall, response } of /** @type {any[]} */ ((await run.history()).interrupts)) {
+    if (!toolCall || response?.approved !== true) continue;
+    await run.tool(interrupt.toolCallId, (step) => {
+      if (response.editedArgs) step.toolCall(interrupt.toolCallId, toolCall.name, response.editedArgs);
+      return tools[toolCall.name]({ step, context: undefined, input: response.editedArgs ?? JSON.parse(toolCall.arguments) });
+    });
+  }
+  await run.step("model", (step) => {
+    onModel?.({ results: [], instructions: [] });
+    return calls.length > 0 ? step.toolCall(callId, "pay", input) : step.text(unique("answer"));
+  });
+  if (calls.length > 0) run.interrupt(`ok-${run.runId}`, { toolCallId: callId, expects: "approval" });
+}
+
+const hosts = /** @type {Record<string, Framework>} */ ({ ...frameworks, "an own loop": ownLoop });
+const user = (/** @type {string} */ content) => ({ id: unique("message"), role: "user", content });
+const eurosOf = (/** @type {ListedInterrupt} */ { toolCall }) => JSON.parse(toolCall?.arguments ?? "").euros;
+const decision = (/** @type {ListedInterrupt} */ { interruptId, runId }, /** @type {unknown} */ payload) => [{ interruptId, status: "resolved", payload, metadata: { "runlog.askedBy": runId } }];
+const twinOf = (/** @type {ListedInterrupt} */ { interrupt }) =>
+  ({ id: unique("twin"), role: "assistant", toolCalls: [{ id: interrupt.toolCallId, type: "function", function: { name: "pay", arguments: '{"euros":7000}' } }] });
+const breakOff = () => assert.fail("the run breaks off");
+
+/** An older node sends no calls with a thread. @param {any} url @param {RequestInit} [init] */
+async function asOlderNode(url, init) {
+  const response = await fetch(url, init);
+  if (!String(url).includes("/v1/threads/")) return response;
+  return Response.json(JSON.parse(await response.text(), (name, value) => (name === "toolCall" ? undefined : value)), { status: response.status });
+}
+
+/** Chat is a thread whose tool `pay` needs an approval. */
+class Chat {
+  threadId = crypto.randomUUID();
+  /** The inputs that the tool has got in the last run. @type {any[]} */
+  got = [];
+  pay = (/** @type {unknown} */ input) => (this.got.push(input), unique("paid"));
+
+  /** @param {string} host */
+  constructor(host, client = log) {
+    this.framework = hosts[host];
+    this.client = client;
+  }
+
+  /**
+   * turn plays a run. Its `outcome` is the code of an error, or else the status.
+   * @param {Record<string, unknown>} input
+   * @param {Partial<Agent> & { branch?: object, around?: (invoke: (options?: object) => Promise<unknown>, run: RecordContext) => unknown }} [how]
+   */
+  async turn(input, { branch, around = (invoke) => invoke(), ...agent } = {}) {
+    this.got = [];
+    const { runId, code } = await log.ask(input, { threadId: this.threadId, ...branch }).catch((error) => error);
+    if (code) return { outcome: code, paid: [] };
+    const invoke = (/** @type {RecordContext} */ run, /** @type {any} */ options) =>
+      this.framework({ aiSdk, tanstack }, run, { plan: [], approve: ["pay"], tools: { pay: ({ input }) => this.pay(input) }, options, ...agent });
+    await (await this.client.record(async (run) => void (await around((options) => invoke(run, options), run)), { runId, input })).done;
+    const { status, error } = /** @type {any} */ (await log.run(runId));
+    return { outcome: error?.code ?? status, paid: this.got.map(({ euros }) => euros) };
+  }
+
+  /** request returns the approval request for a new call. @param {number} euros @param {Parameters<Chat["turn"]>[1]} [how] */
+  async request(euros, how) {
+    assert.equal((await this.turn({ messages: [user("Pay.")] }, { calls: ["pay"], input: { euros }, ...how })).outcome, "waiting");
+    return (await this.listed())[0];
+  }
+
+  /** @param {ListedInterrupt} shown @param {Parameters<Chat["turn"]>[1] & { editedArgs?: object, messages?: object[] }} [how] */
+  approve(shown, { editedArgs, messages, ...how } = {}) {
+    return this.turn({ messages, resume: decision(shown, { approved: true, editedArgs }) }, how);
+  }
+
+  async listed() {
+    const all = [];
+    for await (const one of log.interrupts({ threadId: this.threadId })) all.push(one);
+    return all;
+  }
+
+  /** write appends a run of another server, which fails. The cluster can reject it. @param {object} input @param {object} event */
+  async write(input, event) {
+    const body = JSON.stringify([{ type: "RUN_STARTED", threadId: this.threadId, input }, event, { type: "RUN_ERROR", message: "stopped" }]);
+    const response = await fetch(`${cluster.urls[0]}/v1/runs/${crypto.randomUUID()}/events`, { method: "POST", body });
+    assert.ok([200, 409].includes(response.status), await response.text());
+  }
+
+  /** editAndStop leaves the call of a reopened request with 9000 euros. @param {ListedInterrupt} shown */
+  editAndStop(shown) {
+    const edit = { type: "TOOL_CALL_CHUNK", toolCallId: shown.interrupt.toolCallId, toolCallName: "pay", delta: '{"euros":9000}' };
+    return this.write({ resume: decision(shown, { approved: true, editedArgs: { euros: 9000 } }) }, edit);
+  }
+}
+
+/** @param {string} host @param {number} seed */
+async function playChat(host, seed) {
+  const next = random(seed), pick = /** @type {<T>(...some: T[]) => T} */ ((...some) => some[Math.floor(next() * some.length)]);
+  const chat = new Chat(host, pick(log, runlog(cluster.urls, { fetch: asOlderNode }))), callId = pick(undefined, "call");
+  const story = /** @type {unknown[]} */ ([]), finished = new Set();
+  /** The runs that have asked on the newest branch. @type {string[]} */
+  let askers = [];
+
+  /** @param {ListedInterrupt} shown @param {boolean} isFresh whether nothing has happened since the request */
+  async function approve(shown, isFresh) {
+    const editedArgs = pick(undefined, undefined, { euros: eurosOf(shown) }, { euros: 0.5 });
+    const twin = twinOf(shown);
+    const messages = pick(/** @type {object[]} */ ([]), [], [], [user("Yes, thanks")], [user("Yes, thanks")], [twin]);
+    const fault = pick({}, {}, {}, { around: breakOff }, { onModel: breakOff });
+    const { outcome, paid } = await chat.approve(shown, { editedArgs, messages, ...fault });
+    story.push({ approves: eurosOf(shown), editedArgs, messages, fault: Object.keys(fault), outcome, paid });
+    const euros = editedArgs?.euros ?? eurosOf(shown), mayRun = askers.includes(shown.runId) && (host !== "the AI SDK" || euros === eurosOf(shown));
+    const isDone = outcome === "completed" || outcome === "waiting", isPlain = isFresh && !fault.around && messages[0] !== twin;
+    if (finished.has(shown.runId)) assert.deepEqual(paid, [], "a finished call runs again");
+    else if (!mayRun) assert.deepEqual([isDone, paid], [false, []]);
+    else if (isDone || isPlain || paid.length > 0) assert.deepEqual(paid, [euros]);
+    if (!isDone) assert.ok((await chat.listed()).some(({ runId }) => runId === shown.runId), "the request is open");
+    if (paid.length > 0) finished.add(shown.runId);
+  }
+
+  try {
+    for (let euros = 1, isFresh = false; euros <= 14; euros++) {
+      const listed = await chat.listed(), shown = pick(listed[0], pick(...listed));
+      const action = shown ? pick("approve", "approve", "approve", "approve", "edit and stop", "request", "request", "regenerate", "talk", "deny", "snapshot") : "request";
+      story.push(`${euros}: ${action} ${shown ? eurosOf(shown) : ""}`);
+      if (action === "approve") await approve(shown, isFresh && shown === listed[0]);
+      if (action === "edit and stop") await chat.editAndStop(shown);
+      if (action === "snapshot") await chat.write({}, { type: "MESSAGES_SNAPSHOT", messages: [user("Hello")] });
+      if (action === "talk") assert.deepEqual((await chat.turn({ messages: [user("Hello")] })).paid, []);
+      if (action === "deny") assert.deepEqual((await chat.turn({ resume: decision(shown, { approved: false }) }, pick({}, { onModel: breakOff }))).paid, []);
+      if (!(isFresh = action === "request" || action === "regenerate")) continue;
+      if (action === "regenerate") askers = askers.slice(0, -1);
+      const branch = action === "request" ? {} : askers.length > 0 ? { parentRunId: askers.at(-1) } : { newBranch: true };
+      askers.push((await chat.request(euros, { callId, branch })).runId);
+      assert.deepEqual(chat.got, []);
+    }
+  } catch (cause) {
+    throw new Error(`with the call id ${callId}:\n${story.map((line) => JSON.stringify(line)).join("\n")}`, { cause });
+  }
+}
+
+const paid = (/** @type {number} */ euros) => ({ outcome: "completed", paid: [euros] });
+const unpaid = (/** @type {string} */ outcome) => ({ outcome, paid: [] });
+
+it("a payload that is no decision pays nothing, and causes a warning", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {}), chat = new Chat("the AI SDK");
+  assert.deepEqual(await chat.turn({ resume: decision(await chat.request(10), { status: "booked" }) }), unpaid("completed"));
+  assert.match(warn.mock.calls.map((call) => call.arguments).join(), /Send the payload \{"approved": true\}/);
+});
+
+for (const host of Object.keys(hosts)) {
+  describe(host, { concurrency: 4 }, () => {
+    const isSdk = host === "the AI SDK";
+    for (let seed = 1; seed <= Number(process.env.APPROVAL_SEEDS ?? 4); seed++) it(`random chat ${seed}`, () => playChat(host, seed));
+
+    it("an edit applies, or fails the run", async () => {
+      const chat = new Chat(host);
+      assert.deepEqual(await chat.approve(await chat.request(900), { editedArgs: { euros: 10 } }), isSdk ? unpaid("edit_not_supported") : paid(10));
+    });
+
+    it("only the replacement of a call runs", async () => {
+      const chat = new Chat(host), replaced = await chat.request(10), shown = await chat.request(20, { branch: { newBranch: true } });
+      assert.deepEqual([await chat.approve(replaced), await chat.approve(shown)], [unpaid("interrupt_outdated"), paid(20)]);
+    });
+
+    if (host === "an own loop") return;
+
+    it("a call runs if a replaced branch has used its id", async () => {
+      const chat = new Chat(host), callId = "call";
+      await chat.approve(await chat.request(10, { callId }));
+      assert.deepEqual(await chat.approve(await chat.request(20, { callId, branch: { newBranch: true } })), paid(20));
+    });
+
+    it("a second call with the id of the approved one does not run", async () => {
+      const chat = new Chat(host), shown = await chat.request(10);
+      assert.deepEqual(await chat.approve(shown, { messages: [twinOf(shown), user("Yes, thanks")] }), paid(10));
+    });
+
+    for (const ownMessages of [false, true]) {
+      it(`the schema gets the call that was shown, ${ownMessages ? "with" : "without"} the option messages`, async () => {
+        const chat = new Chat(host), inputSchema = z.object({ euros: z.number().transform((euros) => euros * 100), to: z.string().default("card") });
+        const tools = isSdk ? { pay: tool({ inputSchema, needsApproval: true, execute: chat.pay }) } : [toolOf("pay", chat.pay, { inputSchema, needsApproval: true })];
+        const shown = await chat.request(10, { options: { tools } });
+        await chat.editAndStop(shown);
+        await chat.approve(shown, { async around(invoke, run) {
+          const history = await run.history(), messages = isSdk ? await aiSdk.toModelMessages(history) : tanstack.toChatMessages(history.messages);
+          await invoke({ tools, ...(ownMessages && { messages }) });
+        } });
+        assert.deepEqual(chat.got, [{ euros: 1000, to: "card" }]);
+      });
+    }
+
+    it("the run fails if the run that asked is deleted after the approval", async () => {
+      const chat = new Chat(host), shown = await chat.request(10);
+      const around = (/** @type {() => unknown} */ invoke) => fetch(`${cluster.urls[0]}/v1/runs/${shown.runId}`, { method: "DELETE" }).then(() => invoke());
+      assert.deepEqual(await chat.approve(shown, { around }), unpaid("interrupt_outdated"));
+    });
+
+    it("a loop that skips the call fails the run, unless a later loop executes it", async () => {
+      const chat = new Chat(host), shown = await chat.request(10), aside = { messages: [{ role: "user", content: "Find a title." }], ...(!isSdk && { resume: [] }) };
+      assert.deepEqual(await chat.approve(shown, { around: (invoke) => invoke(aside), branch: { parentRunId: shown.runId } }), unpaid("approved_call_skipped"));
+      assert.deepEqual(await chat.approve(shown, { around: (invoke) => invoke(aside).then(() => invoke()), branch: { parentRunId: shown.runId } }), paid(10));
+    });
+
+    it("the host's own code may skip the call", async () => {
+      const skips = [{ type: "skip", result: "no" }, { type: "abort" }].map((verdict) => ({ middleware: [{ onBeforeToolCall: () => verdict }] }));
+      for (const options of isSdk ? [{ toolApproval: { pay: "denied" } }] : skips) {
+        const chat = new Chat(host);
+        assert.deepEqual(await chat.approve(await chat.request(10), { options }), unpaid("completed"));
+      }
+    });
+
+    it("a tool of the browser may act later", async () => {
+      const tools = isSdk ? { pay: { inputSchema: z.object({}), needsApproval: true } } : [{ ...toolOf("pay", () => {}, { needsApproval: true }), execute: undefined }];
+      const chat = new Chat(host), options = { tools }, messages = [user("Yes, thanks")];
+      assert.deepEqual(await chat.approve(await chat.request(10, { options }), { options, messages }), unpaid(isSdk ? "completed" : "waiting"));
+    });
+  });
+}
+
+it("the AI SDK's model reads the results, and then the message that came with the approval", async () => {
+  const chat = new Chat("the AI SDK"), shown = await chat.request(10, { calls: ["pay", "pay"] });
+  let roles, results;
+  const prepareStep = (/** @type {{ messages: any[] }} */ { messages }) => void (roles = messages.slice(-2).map(({ role }) => role));
+  assert.deepEqual(await chat.approve(shown, { messages: [user("Only this one")], options: { prepareStep }, onModel: (seen) => (results = seen.results) }), paid(10));
+  assert.deepEqual(roles, ["tool", "user"]);
+  assert.match(String(results), /^execution-denied,paid \w+$/);
+});

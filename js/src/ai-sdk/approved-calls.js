@@ -1,0 +1,91 @@
+// How the SDK gets the calls that a run has approved. It takes them from its messages, and only if the last one has the decisions.
+import { RunlogError } from "../error.js";
+import { resultEvent } from "../events.js";
+import { canonical, parsed } from "../json.js";
+import { withResults } from "../records/earlier.js";
+import { encode } from "../values.js";
+import { markOf } from "./marks.js";
+import { toModelMessages } from "./model-messages.js";
+import { passedOver } from "./ui-messages.js";
+/** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
+
+/** @param {any} message @returns {any[]} */
+const partsOf = (message) => (Array.isArray(message?.content) ? message.content : []);
+
+/** endOfReply returns the index after the last reply and its results. @param {any[]} messages */
+export const endOfReply = (messages) => messages.findLastIndex(({ role }) => !["user", "system", "developer"].includes(role)) + 1;
+
+/**
+ * isApprovedIn reports whether the last reply of model messages has the approval of a call.
+ * @param {any[]} messages
+ * @param {ApprovedCall} call
+ */
+export const isApprovedIn = (messages, { interrupt }) =>
+  partsOf(messages[endOfReply(messages) - 1]).some(({ type, approvalId, approved }) => type === "tool-approval-response" && approvalId === interrupt.id && approved);
+
+/**
+ * promptOf returns the model messages of a conversation. A user's message does not close an approved call. If a later turn has
+ * closed one, it throws.
+ * @param {ApprovedCalls} approved
+ * @param {ApprovedCall[]} calls
+ * @param {import("../types.js").History} conversation
+ * @param {NonNullable<Parameters<typeof toModelMessages>[1]>} options
+ */
+export async function promptOf(approved, calls, conversation, options) {
+  if (calls.length === 0) return toModelMessages(conversation, options);
+  const { messages, interrupts } = conversation, end = endOfReply(messages);
+  const denials = passedOver(conversation).map((id) => resultEvent(id, { status: "denied" }, { denied: true }));
+  const prompt = await toModelMessages({ messages: withResults(messages.slice(0, end), denials), interrupts }, options);
+  const closed = calls.find((call) => !isApprovedIn(prompt, call));
+  if (closed) throw approved.reject(closed);
+  if (calls.every(({ name }) => runsElsewhere(options.tools?.[name]))) return toModelMessages(conversation, options); // no result comes before the message
+  return [...prompt, ...(await toModelMessages(messages.slice(end), options))];
+}
+
+/** runsElsewhere reports whether the browser or the provider executes a tool. @param {any} tool */
+const runsElsewhere = (tool) => tool !== undefined && !tool.execute;
+
+/** inputsOf returns the input of a call after and before the schema of its tool. @param {ApprovedCall} call */
+function inputsOf(call) {
+  const sent = parsed(call.arguments) ?? {}, { input = sent, inputSchemaInput = sent } = markOf(call.interrupt);
+  return [input, inputSchemaInput];
+}
+
+/**
+ * withCallAsShown returns model messages in which the SDK finds a call as its approver saw it.
+ * @param {any[]} messages
+ * @param {ApprovedCall} call
+ */
+export function withCallAsShown(messages, call) {
+  const parts = messages.flatMap(partsOf), [input, inputSchemaInput] = inputsOf(call);
+  const request = parts.findLast(({ type, approvalId }) => type === "tool-approval-request" && approvalId === call.interrupt.id);
+  const made = parts.findLast(({ type, toolCallId }) => type === "tool-call" && toolCallId === request?.toolCallId);
+  if (!made) return messages;
+  const { inputSchemaInput: _, ...plainRequest } = request;
+  const isSame = canonical(parsed(encode(made.input).json)) === canonical(input); // it can have values that JSON lacks
+  const shown = new Map([
+    [made, { ...made, toolName: call.name, input: isSame ? made.input : input }],
+    [request, canonical(input) === canonical(inputSchemaInput) ? plainRequest : { ...request, inputSchemaInput }],
+  ]);
+  return messages.map((message) => (partsOf(message).some((part) => shown.has(part)) ? { ...message, content: partsOf(message).map((part) => shown.get(part) ?? part) } : message));
+}
+
+/**
+ * expectCalls notes the approved calls that the SDK must execute. It throws if the SDK would ignore an edit.
+ * @param {ApprovedCalls} approved
+ * @param {ApprovedCall[]} calls
+ * @param {any} options of `streamText`
+ */
+export function expectCalls(approved, calls, { tools, prompt, messages = prompt }) {
+  const given = Array.isArray(messages) ? messages : [];
+  for (const call of calls) {
+    const tool = tools?.[call.name], { id, interrupt, editedArgs } = call;
+    const isOfProvider = given.flatMap(partsOf).some(({ approvalId, providerExecuted }) => approvalId === interrupt.id && providerExecuted);
+    if (isOfProvider || runsElsewhere(tool)) approved.settled.add(id);
+    else if (tool || markOf(interrupt).input !== undefined) approved.expect(call); // a deploy can have removed the tool
+    const isEdited = editedArgs !== undefined && !inputsOf(call).some((input) => canonical(input) === canonical(editedArgs));
+    if (isEdited && isApprovedIn(given, call)) {
+      throw new RunlogError("edit_not_supported", `The decision about the interrupt ${interrupt.id} has editedArgs, which the AI SDK cannot apply. Approve the call as it is, or deny it.`);
+    }
+  }
+}
