@@ -27,7 +27,8 @@ func followDecisions(ctx context.Context, run event.Run) error {
 		}
 		t := failing("the user has denied this call")
 		var decision struct{ Approved bool }
-		if q.Status == event.InterruptResolved && json.Unmarshal(q.Response, &decision) == nil && decision.Approved {
+		if q.ToolCall != nil && json.Unmarshal(q.Response, &decision) == nil && decision.Approved {
+			c = call{asked.ToolCallID, q.ToolCall.Name, q.ToolCall.Arguments} // as the user saw it
 			t = toolOf(c)
 		}
 		if _, err := runTool(ctx, c, t); err != nil {
