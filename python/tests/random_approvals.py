@@ -117,14 +117,12 @@ class Shop:
         return await host
 
     async def rewrite(self, euros: int | None) -> str:
-        """Another server stores a snapshot in which the open calls have another amount, or are missing."""
+        """Another server stores a snapshot in which the calls have another amount, or are missing."""
         messages = (await self.stage.log.history(self.stage.thread_id))["messages"]
-        answered = {one.get("toolCallId") for one in messages}
-        for calls in (one.get("toolCalls", []) for one in messages):
-            for call in [call for call in calls if call["id"] not in answered]:
-                call["function"]["arguments"] = json.dumps({"euros": euros})
-                if not euros:
-                    calls.remove(call)
+        for call in (call for one in messages for call in one.get("toolCalls", ())):
+            call["function"]["arguments"] = json.dumps({"euros": euros})
+        if not euros:
+            messages = [one for one in messages if one["role"] != "tool" and not one.get("toolCalls")]
         snapshot = {"type": "MESSAGES_SNAPSHOT", "messages": messages}
         return (await self.stage.turn(lambda run: run.step("rewrite", lambda step: step.emit(snapshot)), {})).run_id
 
@@ -189,6 +187,23 @@ class Chat:
             if error.code != "interrupt_not_pending" or self._are_newest(chosen):
                 raise
             return
+        await self._note(verbs, outcome, trouble, before)
+        if outcome.status == "failed" and chance.random() < 0.25:
+            await self._retry(verbs, outcome.run_id)
+
+    async def _retry(self, verbs: dict[Request, str], run_id: str) -> None:
+        shop, before = self._shop, len(self._shop.paid)
+        print("retry")
+        try:
+            retry_id = await shop.stage.log.retry(run_id)
+        except runlog.RunlogError as error:
+            if error.code != "not_retryable":  # a run without steps has shown the result of an earlier one
+                raise
+            return
+        await self._note(verbs, await shop.host(retry_id), "", before)
+
+    async def _note(self, verbs: dict[Request, str], outcome: runlog.Outcome, trouble: str, before: int) -> None:
+        shop = self._shop
         self._branch.append(outcome.run_id)
         print("   ", outcome.status, outcome.error, shop.paid[before:], [one.euros for one in await shop.listed()])
         await self._judge(verbs, outcome, shop.paid[before:])
