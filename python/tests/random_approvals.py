@@ -116,11 +116,13 @@ class Shop:
             await self.stage.log.cancel(run_id)
         return await host
 
-    async def rewrite(self, euros: int | None) -> str:
+    async def rewrite(self, euros: int | None, text: str | None = None) -> str:
         """Another server stores a snapshot in which the calls have another amount, or are missing."""
         messages = (await self.stage.log.history(self.stage.thread_id))["messages"]
         for call in (call for one in messages for call in one.get("toolCalls", ())):
             call["function"]["arguments"] = json.dumps({"euros": euros})
+        if text:
+            messages[-1]["content"] = text
         if not euros:
             messages = [one for one in messages if one["role"] != "tool" and not one.get("toolCalls")]
         snapshot = {"type": "MESSAGES_SNAPSHOT", "messages": messages}

@@ -16,7 +16,7 @@ from langgraph.types import interrupt
 
 import ledger
 import runlog
-from random_approvals import SEEDS, Chat, Shop, approve_after_a_regenerate
+from random_approvals import REWRITTEN, SEEDS, Chat, Shop, approve_after_a_regenerate
 from runlog.langgraph import durable_tools, invoke
 from stage import Stage
 
@@ -35,10 +35,21 @@ class InTheTool(Shop):
         @tool
         async def refund(euros: int) -> str:
             """Refunds, if a person agrees."""
-            decision = interrupt("Pay?") or {"approved": False}
+            decision = interrupt(euros) or {"approved": False}
             return await self.pay(**decision.get("editedArgs", {"euros": euros})) if decision["approved"] else "denied"
 
-        await invoke(run, chat(Clerk(shop=self), ToolNode([refund], awrap_tool_call=durable_tools())))
+        await invoke(run, self.graph(refund))
+
+    def graph(self, refund: Any) -> Any:
+        return chat(Clerk(shop=self), ToolNode([refund], awrap_tool_call=durable_tools()))
+
+    def shown(self, listed: dict[str, Any]) -> int:
+        return super().shown(listed) if "toolCall" in listed else int(listed["interrupt"]["message"])
+
+
+class InParallelNodes(InTheTool):
+    def graph(self, refund: Any) -> Any:
+        return create_agent(Clerk(shop=self), [refund], middleware=[wrap_tool_call(durable_tools())])
 
 
 class WithMiddleware(Shop):
@@ -64,7 +75,7 @@ class WithMiddleware(Shop):
 both_kinds = pytest.mark.parametrize("kind", [InTheTool, WithMiddleware])
 
 
-@both_kinds
+@pytest.mark.parametrize("kind", [InTheTool, InParallelNodes, WithMiddleware])
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_random_actions(stage: Stage, kind: type[Shop], seed: int) -> None:
     await Chat(kind(stage, reuses_ids=seed % 3 == 2), seed).play()
@@ -101,3 +112,13 @@ async def test_a_new_call_with_the_id_of_a_stopped_one_runs(stage: Stage, kind: 
     await shop.decide(request, trouble="stop at tool")
     await shop.decide(request, "deny", text="Refund more")
     assert (await shop.decide(*await shop.listed()), shop.paid) == ("completed", [2])
+
+
+@pytest.mark.parametrize("kind", [InTheTool, InParallelNodes])
+@pytest.mark.parametrize("text", [None, "Another text"])
+async def test_a_call_that_is_asked_again_shows_what_will_run(stage: Stage, kind: type[Shop], text: Any) -> None:
+    first, _ = await (shop := kind(stage)).ask("Refund Refund")
+    await shop.rewrite(REWRITTEN, text)
+    await shop.decide(first, "deny")
+    [second] = await shop.listed()
+    assert (await shop.decide(second), shop.paid) == ("completed", [second.euros])

@@ -167,14 +167,18 @@ class Display(BaseCallbackHandler):
         with self._lock:
             return self._output(namespace, self._known.unwritten(namespace, values), [])
 
-    def of_earlier_call(self, call_id: str, edit: Json | None) -> list[Correction]:
+    def of_earlier_call(self, call_id: str, edit: Json | None, *, has_asked: bool) -> list[Correction]:
         """Returns a correction if an earlier run has left other arguments for a call than its tool gets now."""
         with self._lock:
             correction = self._known.current_call(call_id, edit)
-        calls = (call for one in reversed(self._execution.branch["messages"]) for call in one.get("toolCalls") or ())
-        old = next((call["function"] for call in calls if is_call(call["id"], call_id)), None)
+        messages = reversed(self._execution.branch["messages"])
+        calls = ((one.get("content") or "", call) for one in messages for call in one.get("toolCalls") or ())
+        text, old = next(((text, call["function"]) for text, call in calls if is_call(call["id"], call_id)), ("", None))
         if not correction or not old:
             return []
+        if has_asked:  # it may ask again, so its message must be found even if a snapshot has changed the text
+            shown = correction.before._replace(text=text)
+            correction = correction._replace(before=shown, after=shown)
         [call] = correction.before.calls
         return [] if (call.name, call.arguments) == (old["name"], old["arguments"]) else [correction]
 

@@ -336,8 +336,10 @@ class ToolCalls(BaseCallbackHandler):
 
     async def _begin(self, name: str, call: _Call) -> None:
         self._execution.begun_calls.add(call.id)
-        if self._store.answers() and (corrections := self._display.of_earlier_call(call.id, call.edit)):
-            await self._store.commit([], corrections=corrections)
+        if self._store.answers():
+            has_asked = call.key in self._store.state.tool_questions
+            if corrections := self._display.of_earlier_call(call.id, call.edit, has_asked=has_asked):
+                await self._store.commit([], corrections=corrections)
         record, hold = {"begin": name}, self._execution.hold
         if self._store.answers():  # a run with another answer needs the call and its key
             record |= {"call": call.key} | ({"firstRunId": hold.first_run_id} if hold.is_retry else {})
