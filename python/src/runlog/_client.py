@@ -385,7 +385,8 @@ class Client:
             await self._session.levels.require(LIFETIMES, "summarize")
         found = await check(self._host(False), fn, name, self._tenant.prefix, self._tenant.in_cluster(prefix), max)
         diverged = [dataclasses.replace(one, run_id=self._tenant.in_program(one.run_id)) for one in found.diverged]
-        return dataclasses.replace(found, diverged=diverged)
+        reordered = [dataclasses.replace(one, run_id=self._tenant.in_program(one.run_id)) for one in found.reordered]
+        return dataclasses.replace(found, diverged=diverged, reordered=reordered)
 
     async def drain(self, *, within: float = 25.0) -> None:
         """Hands the runs of `serve` and `record` over to other hosts without cutting off a step.

@@ -168,8 +168,17 @@ async def terms(reader: Reader) -> None:
     assert "runlog.needs" in str(question)
 
 
+async def reports(reader: Reader) -> None:
+    async def ask_model(prompt: str) -> str:
+        return prompt.upper()
+
+    outcome = await reader.in_agent(topics=["tides", "bees"], ask_model=ask_model)
+    assert outcome.result["reports"] == ["REPORT ON TIDES", "REPORT ON BEES"]
+
+
 CHECKS = {
-    "ask_model": first_agent,
+    "step.tool_call(step.key": first_agent,
+    "Report on": reports,
     "timeout=10": timeout,
     "OutOfStock": errors,
     "run.defer": cleanup,

@@ -11,6 +11,7 @@ import pydantic
 import pytest
 
 import runlog
+from cluster import Cluster
 
 
 @pytest.fixture
@@ -87,3 +88,23 @@ async def test_a_result_loses_attributes(log: runlog.Client, warnings: Callable[
     assert (await log.record(agent)).status == "completed"
     [warning] = warnings()
     assert "step ask#1 loses these attributes, because only fields are stored: Reply.text, Report._text. " in warning
+
+
+async def test_a_shared_name_comes_earlier_than_its_record(cluster: Cluster, warnings: Callable[[], list[str]]) -> None:
+    async def in_row(run: runlog.Run) -> None:
+        for _ in range(2):
+            await run.step("search", lambda _: None)
+        recording.cancel()
+        await asyncio.Event().wait()
+
+    async def parallel(run: runlog.Run) -> None:
+        await asyncio.gather(*(run.step("search", lambda _: None) for _ in range(2)))
+
+    async with runlog.Client(cluster.urls, tenant=uuid.uuid4().hex) as log:
+        run_id = await log.ask({})
+        recording = asyncio.create_task(log.record(in_row, run_id=run_id))
+        await asyncio.wait([recording])
+        assert [(one.run_id, one.step) for one in (await log.check(parallel)).reordered] == [(run_id, "search#2")]
+        assert warnings() == []
+        assert (await log.record(parallel, run_id=run_id, wait=60)).status == "completed"
+    assert ["The step search#2 is called earlier" in text for text in warnings()] == [True]
