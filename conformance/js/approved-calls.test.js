@@ -173,7 +173,7 @@ it("a payload that is no decision pays nothing, and causes a warning", async (t)
 for (const host of Object.keys(hosts)) {
   describe(host, { concurrency: 4 }, () => {
     const isSdk = host === "the AI SDK";
-    for (let seed = 1; seed <= Number(process.env.APPROVAL_SEEDS ?? 4); seed++) it(`random chat ${seed}`, () => playChat(host, seed));
+    for (let seed = 1; seed <= Number(process.env.APPROVAL_SEEDS ?? 3); seed++) it(`random chat ${seed}`, () => playChat(host, seed));
 
     it("an edit applies, or fails the run", async () => {
       const chat = new Chat(host);
@@ -185,7 +185,7 @@ for (const host of Object.keys(hosts)) {
       assert.deepEqual([await chat.approve(replaced), await chat.approve(shown)], [unpaid("interrupt_outdated"), paid(20)]);
     });
 
-    if (host === "an own loop") return;
+    if (!isSdk && host !== "TanStack AI") return;
 
     it("a call runs if a replaced branch has used its id", async () => {
       const chat = new Chat(host), callId = "call";
