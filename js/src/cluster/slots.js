@@ -1,6 +1,7 @@
 // Short requests take turns, because each needs a connection, and so an open file.
 import { RunlogError } from "../error.js";
 import { onAbort, shared } from "../platform/signals.js";
+import { isBoundToRequests } from "../platform/workers.js";
 
 /** How many short requests of one kind a client sends at once. */
 const slotsOfAKind = 64;
@@ -20,7 +21,7 @@ export class ShortRequests {
    */
   slotsFor(path, { method = "GET", headers, urgent, polls }) {
     // A Worker limits its connections itself. It also drops requests without an error, and their slots would stay taken.
-    if (globalThis.navigator?.userAgent === "Cloudflare-Workers") return undefined;
+    if (isBoundToRequests()) return undefined;
     if (urgent || polls || headers?.["Run-Epoch"] || headers?.Accept === "text/event-stream") return undefined;
     if (method === "GET") return this.#reads;
     if (ofHosts.test(path)) return undefined;

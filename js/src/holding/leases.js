@@ -1,9 +1,10 @@
 import { runPath } from "../cluster/nodes.js";
 import { RunlogError, hasCode } from "../error.js";
 import { pause, settlesWithin } from "../platform/pause.js";
+import { isBoundToRequests } from "../platform/workers.js";
 import { Clock } from "./clock.js";
 import { Hold } from "./hold.js";
-import { Upkeep, isBoundToRequests, needsLease } from "./upkeep.js";
+import { Upkeep, needsLease } from "./upkeep.js";
 /** @import { Nodes, RecordOptions } from "../types.js" */
 
 /**

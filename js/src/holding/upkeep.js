@@ -1,13 +1,11 @@
 import { Appends } from "../cluster/appends.js";
 import { RunlogError } from "../error.js";
+import { isBoundToRequests } from "../platform/workers.js";
 import { warnOnce } from "../warnings.js";
 import { Cancels } from "./cancels.js";
 import { cancelled } from "./hold.js";
 import { Skips } from "./skips.js";
 /** @import { Hold, Nodes, Timer } from "../types.js" */
-
-/** Whether timers and requests end with the incoming request that has made them. Runs of different requests then can share none. */
-export const isBoundToRequests = () => globalThis.navigator?.userAgent === "Cloudflare-Workers";
 
 /** Whether work on a run goes on. @param {Hold} hold */
 export const needsLease = (hold) => !hold.signal.aborted || hold.awaitsFunctions;
