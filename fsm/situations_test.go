@@ -86,6 +86,7 @@ func situations(t tb) []situation {
 	secondApproval := event.CreateRun{Run: "second", Thread: "t", Started: approves("q")}
 
 	const halfCall = `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"pay"}`
+	const moreArguments = `{"type":"TOOL_CALL_ARGS","toolCallId":"c","delta":"0"}`
 	repeatedTurn := commands{batch(t, "dead", inThread("dead"), halfCall), laterTurn[0], approval}
 
 	return []situation{{
@@ -94,8 +95,14 @@ func situations(t tb) []situation {
 		want:     "waits for host", since: event.LevelIdleRuns, before: event.CodeInterruptNotPending,
 	}, {
 		name:     "that server comes back, and continues the approved call",
-		commands: slices.Concat(repeatedTurn, commands{batch(t, "dead", `{"type":"TOOL_CALL_ARGS","toolCallId":"c","delta":"0"}`)}),
+		commands: slices.Concat(repeatedTurn, commands{batch(t, "dead", moreArguments)}),
 		want:     event.CodeInvalidEvent,
+	}, {
+		name: "an older lenient run continues an approved call without its start",
+		commands: commands{
+			event.CreateRun{Run: "dead", Thread: "t", Started: begins, Grammar: event.GrammarLenient}, laterTurn[0], approval, batch(t, "dead", moreArguments),
+		},
+		want: event.CodeInvalidEvent, since: event.LevelIdleRuns, before: "done",
 	}, {
 		name:     "an id gets a second approval while the first one waits",
 		commands: slices.Concat(askedAgain, commands{secondApproval}),
