@@ -33,8 +33,9 @@ func TestThreadDeletedWhileRead(t *testing.T) {
 	for c.Step(c.SweepDoomed) {
 		s.RenewView()
 	}
-	all, _, err := read.ViewInterrupts(thread, t.Context(), nil)
-	if err != nil || len(all) != 1 || len(all[0].Interrupt) == 0 {
+	var v event.ThreadView
+	err = read.ViewInterrupts(thread, t.Context(), nil, &v)
+	if all := v.Interrupts; err != nil || len(all) != 1 || len(all[0].Interrupt) == 0 {
 		t.Errorf("interrupts %+v, %v", all, err)
 	}
 }
