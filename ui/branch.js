@@ -84,13 +84,18 @@ export class Versions {
   }
 }
 
-/** Returns the oldest run first. A retry comes before the messages that were queued behind its failed run. @param {Run[]} runs the newest first */
+/**
+ * Returns the oldest run first. A retry comes before the messages that were queued behind its failed run, and after the ended runs that it has passed.
+ * @param {Run[]} runs the newest first
+ */
 export function inTurnOrder(runs) {
   /** @type {Run[]} */
   const ordered = [];
   for (const run of runs.filter(hadTurn).reverse()) {
     const failed = run.retryOf ? ordered.findLastIndex((r) => r.runId === run.retryOf) : -1;
-    ordered.splice(failed < 0 ? ordered.length : failed + 1, 0, run);
+    const later = failed < 0 ? [] : ordered.splice(failed + 1);
+    const passed = later.filter(({ endedAt = Infinity }) => endedAt <= run.startedAt);
+    ordered.push(...passed, run, ...later.filter((r) => !passed.includes(r)));
   }
   return ordered;
 }

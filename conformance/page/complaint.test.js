@@ -143,6 +143,20 @@ test("a conversation marks each failed turn, until a retry continues it", async 
   assert.deepEqual(errors, []);
 });
 
+test("a conversation shows a forced retry, and not the run that it has passed", async () => {
+  void log.serve(async (run) => {
+    if (run.runId !== "webhook") await run.step("model", (step) => (run.retryOf ? step.text("Imported") : assert.fail("No quota")));
+  }, { agent: "importer", onEnd() {} });
+  const turn = (/** @type {string} */ id) => say(id, id, `Message ${id}`, { threadId: "job-9", agent: "importer" });
+  await assert.rejects(turn("import"));
+  await turn("webhook");
+  await log.result((await log.retry("import", { force: true })).runId);
+  await applied();
+  const { page, errors } = await open("/ui/threads/job-9");
+  await page.getByRole("log").filter({ hasText: /Message import.*Imported/s, hasNotText: "Message webhook" }).waitFor();
+  assert.deepEqual(errors, []);
+});
+
 test("a failed model call is one step, and names have no hashes", async () => {
   const [hash, busy] = [":0123abcd", "Error: overloaded"];
   const finished = [`model${hash.repeat(3)}`, `model${hash.repeat(4)}`, `call:search${hash}`, `%agent:Critic${hash}4567:1:model`, `%steer:${crypto.randomUUID()}`, `order${hash}`];

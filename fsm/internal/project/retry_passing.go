@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/projection/earlier"
 )
 
-// Apply reads no stored events. So the node that proposes a forced retry checks the later runs, and names them in the command.
+// Apply reads no events of ended runs. So the node that proposes a forced retry checks the later runs, and names them in the command.
 // They have ended, so the result stays true.
 
 // checkPassing refuses a retry of the chain that cannot pass the later runs.
