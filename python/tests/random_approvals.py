@@ -5,6 +5,7 @@ RUNLOG_APPROVALS is the number of seeds.
 """
 
 import asyncio
+import contextlib
 import itertools
 import json
 import os
@@ -239,3 +240,16 @@ async def approve_after_a_regenerate(shop: Shop) -> None:
     assert (await shop.decide(old), shop.paid) == ("interrupt_outdated", [])
     assert await shop.decide(old, "cancel") == "completed"
     assert (await shop.decide(new, text="Yes, thanks"), shop.paid) == ("completed", [new.euros])
+
+
+async def catch_the_error_of_a_replaced_call(shop: Shop) -> None:
+    """The run of an adapter still fails, so that the approval is not used up."""
+
+    async def catches(run: runlog.Run) -> None:
+        with contextlib.suppress(runlog.RunlogError):
+            await shop.agent(run)
+
+    await shop.ask()
+    _, old = await shop.ask(new_branch=True)
+    outcome = await shop.stage.turn(catches, {"resume": [shop.decision(old)]}, "failed")
+    assert (outcome.error.code, shop.paid, old in await shop.listed()) == ("interrupt_outdated", [], True)

@@ -54,6 +54,7 @@ class Checked:
     left_out: int = dataclasses.field(default=0, compare=False)
     """The number of open runs that `agent`, `prefix` and `max` do not select."""
     reordered: list[Reordered] = dataclasses.field(default_factory=list, compare=False)
+    """The runs that a host would continue with a warning, and perhaps with swapped results."""
 
 
 async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix: str, limit: int | None) -> Checked:

@@ -40,6 +40,11 @@ class Decision:
         """Whether the decision is a clear yes."""
         return says(self.payload, True)
 
+    @property
+    def approves_replaced(self) -> bool:
+        """Whether it approves a call of another branch. That must not run, as its replacement can be approved, too."""
+        return self.approves and not self.is_in_branch and bool(self.call_id or not self.asked)
+
 
 async def read_decisions(execution: Execution) -> tuple[list[Decision], list[Json]]:
     """Returns the decisions of a run, and all interrupts of the runs that it follows."""
@@ -56,7 +61,9 @@ async def read_decisions(execution: Execution) -> tuple[list[Decision], list[Jso
 async def read_interrupts(execution: Execution) -> list[Json]:
     """Returns the interrupts for `Run.history`. Only those that this run resolves have a `toolCall`."""
     decisions, questions = await read_decisions(execution)
-    reject_replaced([one for one in decisions if one.call_id])
+    for one in decisions:
+        if one.call_id and one.approves_replaced:
+            raise outdated(one.id)
     calls = {one.id: await shown_call(execution, one) for one in decisions if one.is_in_branch and not one.is_cancel}
     for asked in questions:
         asked.pop("toolCall", None)
@@ -74,16 +81,9 @@ async def shown_call(execution: Execution, decision: Decision) -> Json | None:
     return call and {"name": call["name"], "arguments": call.get("arguments") or "{}"}
 
 
-def reject_replaced(decisions: list[Decision]) -> None:
-    """Raises for an approved call of another branch, because its replacement can be approved, too."""
-    for one in decisions:
-        if one.approves and not one.is_in_branch and (one.call_id or not one.asked):
-            raise outdated(one.id)
-
-
 def outdated(interrupt_id: str) -> RunlogError:
-    """Returns the error for an approval that can no longer have its effect."""
-    cause = "The approved call cannot run, because the conversation has gone on without it."
+    """Returns the error for a decision that can no longer have its effect."""
+    cause = "The decision has no effect, because the conversation has gone on without it."
     return RunlogError("interrupt_outdated", f"{cause} Cancel the interrupt {interrupt_id}.")
 
 

@@ -16,7 +16,14 @@ from langgraph.types import interrupt
 
 import ledger
 import runlog
-from random_approvals import REWRITTEN, SEEDS, Chat, Shop, approve_after_a_regenerate
+from random_approvals import (
+    REWRITTEN,
+    SEEDS,
+    Chat,
+    Shop,
+    approve_after_a_regenerate,
+    catch_the_error_of_a_replaced_call,
+)
 from runlog.langgraph import durable_tools, invoke
 from stage import Stage
 
@@ -122,3 +129,7 @@ async def test_a_call_that_is_asked_again_shows_what_will_run(stage: Stage, kind
     await shop.decide(first, "deny")
     [second] = await shop.listed()
     assert (await shop.decide(second), shop.paid) == ("completed", [second.euros])
+
+
+async def test_a_caught_error_fails_the_run(stage: Stage) -> None:
+    await catch_the_error_of_a_replaced_call(InTheTool(stage))

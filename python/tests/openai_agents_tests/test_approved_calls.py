@@ -10,7 +10,14 @@ from comparison import World
 from provider import Provider, Say
 
 import runlog
-from random_approvals import REWRITTEN, SEEDS, Chat, Shop, approve_after_a_regenerate
+from random_approvals import (
+    REWRITTEN,
+    SEEDS,
+    Chat,
+    Shop,
+    approve_after_a_regenerate,
+    catch_the_error_of_a_replaced_call,
+)
 from runlog.openai_agents import invoke
 from stage import Stage, question
 
@@ -103,3 +110,7 @@ async def test_the_error_for_a_result_in_place_of_a_decision_has_the_right_form(
     outcome = await shop.send({"resume": [shop.decision(request) | {"payload": {"status": "booked"}}]})
     assert '{"approved": true}' in str(outcome.error)
     assert (shop.paid, await shop.listed()) == ([], [request])
+
+
+async def test_a_caught_error_fails_the_run(stage: Stage) -> None:
+    await catch_the_error_of_a_replaced_call(Desk(stage))

@@ -26,12 +26,15 @@ async def check_decisions(
     ignored = {id: overtaken[id] for id in overtaken if all(one.id != id for one in asked)} | store.replaced
     brings_more = has_messages or bool(answers.keys() - ignored.keys())
     for id, answer in ignored.items():
-        if (consent := consent_in(answer)) or (consent is None and not brings_more):
+        if consent := consent_in(answer):
+            raise store.execution.fail(outdated(id))
+        if consent is None and not brings_more:
             raise outdated(id)
 
     approved = [id for id in answers if id in store.about_calls and id not in ignored and consent_in(answers[id])]
     if reopening and approved:
         paused = await graph.aget_state({"configurable": thread | {"checkpoint_id": reopening.checkpoint_id}})
         if not paused.tasks:
-            raise skipped(approved[0], "Invoke the graph that has asked before any other, and keep its node names.")
+            advice = "Invoke the graph that has asked before any other, and keep its node names."
+            raise store.execution.fail(skipped(approved[0], advice))
     return brings_more or not asked

@@ -81,7 +81,7 @@ class Approvals:
         questions = [*_questions_of(state)]
         for id, call_id, item in questions:
             if (decision := turn.decisions.get(id)) and decision.approves:
-                check_edit(decision, item)
+                check_edit(self._execution, decision, item)
                 if id == call_id:
                     await check_shown(self._execution, decision, item)
         self.open_calls = {question.call_id for question in questions}
@@ -105,7 +105,7 @@ class Approvals:
         due = [one for one in self._decisions.values() if is_due(self._execution, one)]
         for decision in due:
             if result_of(self._execution, decision):  # the model can have acted on this denial
-                raise outdated(decision.id)
+                raise self._execution.fail(outdated(decision.id))
         return bool(due)
 
     async def require_calls(self) -> None:
@@ -134,7 +134,8 @@ class Approvals:
         for older in (one for turn in own if turn.asker != own[0].asker for one in turn.decisions.values()):
             if is_due(self._execution, older):
                 cause = "The approved call cannot run, because this run also answers a later turn."
-                raise RunlogError("interrupt_outdated", f"{cause} Answer the interrupt {older.id} in a run of its own.")
+                remedy = f"Answer the interrupt {older.id} in a run of its own."
+                raise self._execution.fail(RunlogError("interrupt_outdated", f"{cause} {remedy}"))
         turns.remove(own[0])
         return own[0]
 

@@ -26,19 +26,21 @@ def is_due(execution: Execution, decision: Decision) -> bool:
     return decision.approves and (not result or "denied" in object_in(result, "metadata"))
 
 
-def check_edit(decision: Decision, item: ToolApprovalItem) -> None:
+def check_edit(execution: Execution, decision: Decision, item: ToolApprovalItem) -> None:
     """Raises if an approver has changed the arguments."""
     edited = decision.payload.get("editedArgs") if isinstance(decision.payload, dict) else None
     if edited is not None and edited != _arguments(item.arguments):
-        cause = f"The decision about the interrupt {decision.id} has editedArgs, which the OpenAI Agents SDK"
-        raise _EditNotSupported("edit_not_supported", f"{cause} cannot apply. Approve the call as it is, or deny it.")
+        cause = (
+            f"The decision about the interrupt {decision.id} has editedArgs, which this SDK cannot apply."
+        )
+        raise execution.fail(_EditNotSupported("edit_not_supported", f"{cause} Approve the call as it is, or deny it."))
 
 
 async def check_shown(execution: Execution, decision: Decision, item: ToolApprovalItem) -> None:
     """Raises if the approver has seen another call. A snapshot can change it before a run asks again."""
     shown = await shown_call(execution, decision)
     if shown and (shown["name"], _arguments(shown["arguments"])) != (item.name, _arguments(item.arguments)):
-        raise outdated(decision.id)
+        raise execution.fail(outdated(decision.id))
 
 
 def check_performed(execution: Execution, decision: Decision) -> None:

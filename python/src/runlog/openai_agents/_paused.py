@@ -4,7 +4,7 @@ import asyncio
 from typing import NamedTuple
 
 from .._cluster._reading import read_step_records
-from .._decisions import Decision, read_decisions, reject_replaced
+from .._decisions import Decision, outdated, read_decisions
 from .._events import Json
 from .._steps._execution import Execution
 
@@ -37,7 +37,9 @@ class PausedTurns:
 
     async def _read(self) -> list[PausedTurn]:
         decisions, questions = await read_decisions(self._execution)
-        reject_replaced(decisions)
+        for one in decisions:
+            if one.approves_replaced:
+                raise self._execution.fail(outdated(one.id))
         turns = []
         for asker in reversed(dict.fromkeys(one["runId"] for one in questions)):
             decided = {one.id: one for one in decisions if one.asked.get("runId") == asker}
