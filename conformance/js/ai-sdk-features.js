@@ -166,7 +166,7 @@ export const features = [
     name: "subagents", note: "A subagent is part of its tool's step, so it starts again after a crash.", shows: /found/, script: [calls("research")],
     options: ({ tool }) => ({ tools: tool("research", async (_, { abortSignal }) => (await new ToolLoopAgent({ model: scripted(() => say("found ", fresh())) }).stream({ prompt: "Find", abortSignal })).text) }),
   },
-  { name: "`generateText`", note: "Use `streamText`, or call it in a step.", refused: /instead of generateText/, options: () => ({ agent: generateText }) },
+  { name: "`generateText`", note: "Use `streamText`, or call it in a step that [returns its `text`](steps.md#write-a-job).", refused: /instead of generateText/, options: () => ({ agent: generateText }) },
   { name: "`experimental_transform`, such as `smoothStream`", note: "Change the text in middleware of the model.", refused: /experimental_transform/, options: () => ({ experimental_transform: smoothStream() }) },
   {
     name: "tools that call tools (`experimental_toolCallers`)", note: "A tool of the provider can.", refused: /cannot call other tools/,

@@ -87,7 +87,7 @@ async def test_the_example_pays_only_the_approved_call_once(
     assert [item["content"] for item in prompt if "role" in item] == ["Pay", "I pay.", "Done, 3.", "Again"]
 
 
-@pytest.mark.parametrize("mistake", ["partial", "late"])
+@pytest.mark.parametrize("mistake", ["partial", "late", "edited"])
 async def test_the_limits_of_the_example_fail_before_a_payment(
     stage: Stage, providers: Providers, monkeypatch: pytest.MonkeyPatch, mistake: str
 ) -> None:
@@ -101,5 +101,7 @@ async def test_the_limits_of_the_example_fail_before_a_payment(
     if mistake == "late":
         monkeypatch.setenv("OPENAI_BASE_URL", providers.model({"text": "Hello, {n}."}).url)
         await stage.turn(example["agent"], "Hello")
-    await stage.turn(example["agent"], {"resume": decisions if mistake == "late" else decisions[:1]}, "failed")
+    if mistake == "edited":
+        decisions[0]["payload"]["editedArgs"] = {"euros": 1}
+    await stage.turn(example["agent"], {"resume": decisions[:1] if mistake == "partial" else decisions}, "failed")
     assert ledger.entries() == []
