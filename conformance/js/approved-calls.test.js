@@ -166,8 +166,8 @@ const unpaid = (/** @type {string} */ outcome) => ({ outcome, paid: [] });
 
 it("a payload that is no decision pays nothing, and causes a warning", async (t) => {
   const warn = t.mock.method(console, "warn", () => {}), chat = new Chat("the AI SDK");
-  assert.deepEqual(await chat.turn({ resume: decision(await chat.request(10), { status: "booked" }) }), unpaid("completed"));
-  assert.match(warn.mock.calls.map((call) => call.arguments).join(), /Send the payload \{"approved": true\}/);
+  for (const payload of [{ status: "booked" }, true]) assert.deepEqual(await chat.turn({ resume: decision(await chat.request(10), payload) }), unpaid("completed"));
+  assert.match(warn.mock.calls.map((call) => call.arguments).join(), /takes the payload of a decision for a denial.*Send the payload \{"approved": true\}/);
 });
 
 for (const host of Object.keys(hosts)) {
@@ -185,7 +185,67 @@ for (const host of Object.keys(hosts)) {
       assert.deepEqual([await chat.approve(replaced), await chat.approve(shown)], [unpaid("interrupt_outdated"), paid(20)]);
     });
 
+    it("only an own loop may go on after an outdated approval", async () => {
+      const chat = new Chat(host), replaced = await chat.request(10);
+      await chat.request(20, { branch: { newBranch: true } });
+      assert.deepEqual(await chat.approve(replaced, { around: (invoke) => invoke().catch(() => {}) }), unpaid(host in frameworks ? "interrupt_outdated" : "completed"));
+    });
+
+    if (!(host in frameworks)) return;
+
+    it("a fallback gets the result of the first loop", async () => {
+      for (const messages of [[], [user("Yes, thanks")]]) {
+        const chat = new Chat(host), options = { approvalsNeed: "write" }, seen = /** @type {string[][]} */ ([]);
+        const shown = await chat.request(10, { options });
+        assert.deepEqual(await chat.approve(shown, {
+          options, messages, onModel: ({ results }) => seen.push(results) === 1 && breakOff(), around: (invoke) => invoke().catch(() => invoke()),
+        }), paid(10));
+        assert.match(String(seen), /^(paid \w+),\1$/);
+      }
+    });
+
+    for (const inSteps of [false, true]) {
+      it(`loops ${inSteps ? "in steps" : "in a row"} share one result, also after a takeover`, async () => {
+        const chat = new Chat(host), input = { resume: decision(await chat.request(10), { approved: true }) }, seen = /** @type {string[][]} */ ([]);
+        const { runId } = await log.ask(input, { threadId: chat.threadId }), leaving = runlog(cluster.urls), statuses = [];
+        /** @type {Agent} */
+        const agent = { plan: [], approve: ["pay"], tools: { pay: ({ input }) => chat.pay(input) }, onModel: ({ results }) => seen.push(results) };
+        for (const client of [leaving, log]) {
+          const { done } = await client.record(async (run) => {
+            const invoke = async () => void (await chat.framework({ aiSdk, tanstack }, run, agent)), loop = () => (inSteps ? run.step("loop", invoke) : invoke());
+            await loop();
+            await loop();
+            await (client === leaving ? new Promise(() => void leaving.drain({ withinMs: 0 })) : loop());
+          }, { runId, input });
+          statuses.push((await done).status);
+        }
+        assert.deepEqual([statuses, chat.got], [["released", "completed"], [{ euros: 10 }]]);
+        assert.match(String(seen), /^(paid \w+),\1,\1$/);
+      });
+    }
+
     if (!isSdk && host !== "TanStack AI") return;
+
+    it("messages that change the call fail the run, even if the agent tries again without them", async () => {
+      const chat = new Chat(host), shown = await chat.request(900);
+      for (const euros of [100, 5000]) {
+        assert.deepEqual(await chat.approve(shown, { async around(invoke, run) {
+          const history = await run.history(), messages = isSdk ? await aiSdk.toModelMessages(history) : tanstack.toChatMessages(history.messages);
+          await invoke({ messages: JSON.parse(JSON.stringify(messages).replace(/(?<=euros\\?":)900/g, String(euros))) }).catch(() => invoke());
+        } }), unpaid("edit_not_supported"));
+      }
+      assert.deepEqual(await chat.approve(shown), paid(900));
+    });
+
+    it("the agent may execute the call in a step, and invoke without the tool", async () => {
+      const chat = new Chat(host), options = { messages: [{ role: "user", content: "Confirm." }], ...(isSdk ? { tools: {} } : { tools: [], resume: [] }) };
+      assert.deepEqual(await chat.approve(await chat.request(10), { around: (invoke, run) => run.step("pay", () => chat.pay({ euros: 10 })).then(() => invoke(options)) }), paid(10));
+    });
+
+    it("a loop does not repeat the agent's own tool", async () => {
+      const chat = new Chat(host), shown = await chat.request(10), id = String(shown.interrupt.toolCallId);
+      assert.deepEqual(await chat.approve(shown, { around: (invoke, run) => run.tool(id, () => chat.pay({ euros: 10 })).then(() => invoke()) }), paid(10));
+    });
 
     it("a call runs if a replaced branch has used its id", async () => {
       const chat = new Chat(host), callId = "call";
@@ -214,7 +274,7 @@ for (const host of Object.keys(hosts)) {
 
     it("the run fails if the run that asked is deleted after the approval", async () => {
       const chat = new Chat(host), shown = await chat.request(10);
-      const around = (/** @type {() => unknown} */ invoke) => fetch(`${cluster.urls[0]}/v1/runs/${shown.runId}`, { method: "DELETE" }).then(() => invoke());
+      const around = (/** @type {() => unknown} */ invoke) => fetch(`${cluster.urls[0]}/v1/runs/${shown.runId}`, { method: "DELETE" }).then(() => invoke()).catch(() => {});
       assert.deepEqual(await chat.approve(shown, { around }), unpaid("interrupt_outdated"));
     });
 
@@ -237,6 +297,33 @@ for (const host of Object.keys(hosts)) {
       const chat = new Chat(host), options = { tools }, messages = [user("Yes, thanks")];
       assert.deepEqual(await chat.approve(await chat.request(10, { options }), { options, messages }), unpaid(isSdk ? "completed" : "waiting"));
     });
+  });
+}
+
+it("the AI SDK's run fails for an edit, whatever the agent does with the error", async () => {
+  const chat = new Chat("the AI SDK"), shown = await chat.request(900);
+  for (const handle of [() => {}, breakOff]) {
+    assert.deepEqual(await chat.approve(shown, { editedArgs: { euros: 10 }, around: (invoke) => invoke().catch(handle) }), unpaid("edit_not_supported"));
+  }
+});
+
+for (const asksLate of [false, true]) {
+  it(`a stale tab cannot approve a call that was requested ${asksLate ? "during" : "before"} a regenerate`, async () => {
+    const chat = new Chat("TanStack AI"), { threadId } = chat, input = { messages: [user("Pay.")] };
+    const request = async (/** @type {{ runId: string }} */ { runId }) => {
+      await (await log.record((run) => ownLoop(undefined, run, { plan: [], tools: {}, calls: ["pay"], input: { euros: 10 } }), { runId, input })).done;
+      return (await chat.listed())[0];
+    };
+    const first = await log.submit(input, { threadId });
+    let stale = asksLate ? undefined : await request(first);
+    const page = runlog(cluster.urls, { async fetch(url, init) {
+      if (init?.method === "POST") stale ??= await request(first);
+      return fetch(url, init);
+    } });
+    const shown = await request(await page.submit(input, { threadId }));
+    const approve = (/** @type {any} */ one) => log.submit({ messages: [], resume: decision(one, { approved: true }) }, { threadId, parentRunId: one.runId });
+    await assert.rejects(approve(stale), { code: asksLate ? "interrupt_outdated" : "interrupt_not_pending" });
+    await approve(shown);
   });
 }
 

@@ -1,5 +1,4 @@
 // How the SDK gets the calls that a run has approved. It takes them from its messages, and only if the last one has the decisions.
-import { RunlogError } from "../error.js";
 import { resultEvent } from "../events.js";
 import { canonical, parsed } from "../json.js";
 import { withResults } from "../records/earlier.js";
@@ -52,14 +51,42 @@ function inputsOf(call) {
 }
 
 /**
+ * partsFor returns the parts of model messages with a call and its approval request, and whether the SDK would execute it.
+ * @param {any[]} messages
+ * @param {ApprovedCall} call
+ */
+function partsFor(messages, call) {
+  const parts = messages.flatMap(partsOf);
+  const request = parts.findLast(({ type, approvalId }) => type === "tool-approval-request" && approvalId === call.interrupt.id);
+  const made = parts.findLast(({ type, toolCallId }) => type === "tool-call" && toolCallId === request?.toolCallId);
+  const hasResult = partsOf(messages[endOfReply(messages) - 1]).some(({ type, toolCallId }) => type === "tool-result" && toolCallId === made?.toolCallId);
+  return { request, made, isDue: made !== undefined && isApprovedIn(messages, call) && !hasResult };
+}
+
+/** idIn returns the id that a call has in model messages. @param {any[]} messages @param {ApprovedCall} call @returns {string} */
+export const idIn = (messages, call) => partsFor(messages, call).made?.toolCallId ?? call.id;
+
+/**
+ * checkGivenCall throws if a program's messages change a call that the SDK would execute.
+ * @param {ApprovedCalls} approved
+ * @param {ApprovedCall} call
+ * @param {any[]} messages
+ */
+export function checkGivenCall(approved, call, messages) {
+  const { request, made, isDue } = partsFor(messages, call);
+  if (!isDue) return;
+  for (const input of [made.input, request.inputSchemaInput ?? made.input]) {
+    approved.checkGiven(call, { name: made.toolName, input: parsed(encode(input ?? {}).json) }, inputsOf(call));
+  }
+}
+
+/**
  * withCallAsShown returns model messages in which the SDK finds a call as its approver saw it.
  * @param {any[]} messages
  * @param {ApprovedCall} call
  */
 export function withCallAsShown(messages, call) {
-  const parts = messages.flatMap(partsOf), [input, inputSchemaInput] = inputsOf(call);
-  const request = parts.findLast(({ type, approvalId }) => type === "tool-approval-request" && approvalId === call.interrupt.id);
-  const made = parts.findLast(({ type, toolCallId }) => type === "tool-call" && toolCallId === request?.toolCallId);
+  const { request, made } = partsFor(messages, call), [input, inputSchemaInput] = inputsOf(call);
   if (!made) return messages;
   const { inputSchemaInput: _, ...plainRequest } = request;
   const isSame = canonical(parsed(encode(made.input).json)) === canonical(input); // it can have values that JSON lacks
@@ -82,10 +109,10 @@ export function expectCalls(approved, calls, { tools, prompt, messages = prompt 
     const tool = tools?.[call.name], { id, interrupt, editedArgs } = call;
     const isOfProvider = given.flatMap(partsOf).some(({ approvalId, providerExecuted }) => approvalId === interrupt.id && providerExecuted);
     if (isOfProvider || runsElsewhere(tool)) approved.settled.add(id);
-    else if (tool || markOf(interrupt).input !== undefined) approved.expect(call); // a deploy can have removed the tool
+    else if (tool || (markOf(interrupt).input !== undefined && partsFor(given, call).isDue)) approved.expect(call); // a deploy can have removed the tool
     const isEdited = editedArgs !== undefined && !inputsOf(call).some((input) => canonical(input) === canonical(editedArgs));
     if (isEdited && isApprovedIn(given, call)) {
-      throw new RunlogError("edit_not_supported", `The decision about the interrupt ${interrupt.id} has editedArgs, which the AI SDK cannot apply. Approve the call as it is, or deny it.`);
+      throw approved.rejectEdit(`The decision about the interrupt ${interrupt.id} has editedArgs, which the AI SDK cannot apply. Approve the call as it is, or deny it.`);
     }
   }
 }

@@ -8,7 +8,7 @@ import { fallback } from "../error.js";
 import { refuseMistakes } from "../options/names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { checkApprovals, withRealApprovals } from "./approvals.js";
-import { endOfReply, expectCalls, isApprovedIn, promptOf, withCallAsShown } from "./approved-calls.js";
+import { checkGivenCall, endOfReply, expectCalls, idIn, isApprovedIn, promptOf, withCallAsShown } from "./approved-calls.js";
 import { Loop } from "./loop.js";
 import { durableModel, silentModel } from "./model.js";
 import { Steering } from "./steer.js";
@@ -43,8 +43,10 @@ export async function invoke(run, agent, given = {}) {
     for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = forModel(options[name], allowUntrustedInstructions);
     /** @type {ReturnType<typeof run.history> | undefined} */
     let read;
-    const history = () => (read ??= run.history());
-    const approved = await approvedCallsOf(run, loop, history);
+    const history = () => (read ??= run[stepsMember].approved.historyOf(run));
+    const approved = await approvedCallsOf(run, history), own = [options.messages, options.prompt].find(Array.isArray) ?? [];
+    const due = approved.filter((call) => !loop.scope.executions.has(idIn(own, call)));
+    for (const call of due) checkGivenCall(run[stepsMember].approved, call, own);
     if (options.messages === undefined && options.prompt === undefined) {
       const { messages, interrupts } = withNewestAnswers(await history(), run.runId);
       const conversation = { messages: [...messages, ...steering.taken], interrupts }; // an earlier `invoke` of this run can have taken some
@@ -57,13 +59,14 @@ export async function invoke(run, agent, given = {}) {
     }
     for (const name of ["messages", "prompt"].filter((name) => Array.isArray(options[name]))) {
       const messages = approved.reduce(withCallAsShown, [...options[name]]), end = endOfReply(messages);
+      loop.steps.approvedIds = new Set(approved.map((call) => idIn(messages, call)));
       const hidesApproval = end < messages.length && approved.some((call) => isApprovedIn(messages, call));
       if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.held = messages.splice(end);
       options[name] = await withRealApprovals(messages, run.runId, history, Boolean(approvalsNeed), approved);
     }
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
     const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, (settings) => {
-      expectCalls(run[stepsMember].approved, approved, settings);
+      expectCalls(run[stepsMember].approved, due, settings);
       return withSteps(loop, steering, settings, noRepeat, notesOf(run[stepsMember], history, steering));
     });
     await loop.steps.run(() => loop.follow(result.fullStream));
@@ -77,17 +80,15 @@ export async function invoke(run, agent, given = {}) {
 }
 
 /**
- * approvedCallsOf returns the approved calls that neither the agent nor an earlier loop has executed.
+ * approvedCallsOf returns the calls that the run has approved.
  * @param {any} run
- * @param {Loop} loop
  * @param {() => Promise<History>} readHistory
  */
-async function approvedCallsOf(run, { scope }, readHistory) {
+async function approvedCallsOf(run, readHistory) {
   const { runId } = run, steps = /** @type {Steps} */ (run[stepsMember]), resume = await steps.decisions();
   const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden"))); // a ticket can be for one run
   if (!history) return [];
-  const calls = await steps.approved.find(withNewestAnswers(history, runId), { runId, resume }, { isYes: (payload) => payload?.approved === true });
-  return calls.filter(({ id }) => scope.countOf(`tool:${id}`) === 0);
+  return steps.approved.find(withNewestAnswers(history, runId), { runId, resume }, { isYes: (payload) => payload?.approved === true });
 }
 
 /**

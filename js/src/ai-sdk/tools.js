@@ -18,6 +18,8 @@ export function durableTool(loop, name, tool, repeat) {
     const { toolCallId } = options;
     loop.executed.add(toolCallId);
     if (!loop.limitsTools) steps.endWith(options.abortSignal);
+    const first = steps.reuse(toolCallId);
+    if (first) return first.then(({ output }) => output, asRecorded);
     return steps.tool(toolCallId, (attempt) => {
       const json = jsonOf(input);
       if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));

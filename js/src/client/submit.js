@@ -3,6 +3,7 @@
 import { findBranch, placeAfter, placeFor } from "../cluster/branches.js";
 import { asSent, readBranch, readThread } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
+import { approves, outdatedApproval } from "../conversation/questions.js";
 import { fallback } from "../error.js";
 import { askAsAllowed } from "./ask.js";
 import { cancelAhead, cancelBehind, cancelsOf, tryQueuedEdit } from "./replace.js";
@@ -37,6 +38,7 @@ export async function submit(log, input, given) {
   const { _nodes: nodes, _tenant: tenant } = log, { shownRunId, ...options } = given, { signal, parentRunId } = options;
   const page = pageOf(input, tenant.inCluster(shownRunId)), { said } = page, last = said.at(-1);
   const append = (/** @type {Json[]} */ messages) => askAsAllowed(log, { ...input, messages }, { ...options, onBusy: parentRunId || page.resumes ? "reject" : "enqueue" });
+  if (parentRunId) await checkApprovals(nodes, tenant.inCluster(options.threadId), input, signal).catch(fallback(undefined, "forbidden"));
   if (!last || parentRunId || input.resume?.some(({ status }) => status !== "cancelled")) return append(said); // a decision stays with its call
 
   const thread = await readThread(nodes, tenant.inCluster(options.threadId), { signal }), { queued = [] } = thread;
@@ -68,6 +70,25 @@ export async function submit(log, input, given) {
   const run = await askAsAllowed(log, { ...input, messages, resume }, { ...options, ...place, onBusy: "interrupt" });
   await cancelAhead(log, run, signal);
   return run;
+}
+
+/**
+ * checkApprovals throws if a stale page approves a call of a replaced branch, to which its `parentRunId` would return. An edit
+ * cancels only the interrupts that it has read, and the replaced run can ask just after that.
+ * @param {Nodes} nodes
+ * @param {string} threadId
+ * @param {Input} input
+ * @param {AbortSignal} [signal]
+ */
+async function checkApprovals(nodes, threadId, { resume }, signal) {
+  const ids = resume?.filter(({ status, payload }) => status === "resolved" && approves(payload)).map(({ interruptId }) => interruptId);
+  if (!ids?.length) return;
+  const thread = await readThread(nodes, threadId, { signal });
+  const older = thread.interrupts.filter(({ interruptId, interrupt, status, runId }) =>
+    ids.includes(interruptId) && interrupt?.toolCallId && status === "pending" && runId !== thread.runs[0]?.runId);
+  if (older.length === 0) return;
+  const { runIds } = await readBranch(nodes, thread, { signal }), replaced = older.find(({ runId }) => !runIds.includes(runId));
+  if (replaced) throw outdatedApproval(replaced.interruptId);
 }
 
 /**

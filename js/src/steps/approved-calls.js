@@ -3,7 +3,8 @@ import { callIn, resolutionOf } from "../cluster/asked-calls.js";
 import { readThread } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
 import { approves, outdatedApproval, refuses } from "../conversation/questions.js";
-import { RunlogError } from "../error.js";
+import { RunlogError, hasCode } from "../error.js";
+import { canonical, parsed } from "../json.js";
 import { warnOnce } from "../warnings.js";
 /** @import { History, Hold, Json, Nodes } from "../types.js" */
 
@@ -12,15 +13,20 @@ import { warnOnce } from "../warnings.js";
  * @property {string} id in the conversation
  * @property {string} name
  * @property {string} arguments as the approver saw them
+ * @property {Array<{ name: string, arguments: string }>} logged what the conversation has under its id
  * @property {Json} interrupt
  * @property {unknown} [editedArgs]
  * @property {boolean} isClosed whether the conversation has lost the call, or has gone on after a denial
  */
 
+/** inputIn returns the value of a call's arguments, or their text if that is not JSON. @param {string} args */
+export const inputIn = (args) => parsed(args || "{}") ?? args;
+
 /** ApprovedCalls knows the approved calls that a run must execute. An agent can have several loops, so only its end can tell. */
 export class ApprovedCalls {
   #nodes;
   #hold;
+  #path;
   /** By their ids. @type {Map<string, ApprovedCall>} */
   #expected = new Map();
   /** The ids of the calls that have a step, or that are left to the browser or to the host's own code. @type {Set<string>} */
@@ -29,10 +35,12 @@ export class ApprovedCalls {
   /**
    * @param {Nodes} nodes
    * @param {Hold} hold
+   * @param {AbortController} path fails the run
    */
-  constructor(nodes, hold) {
+  constructor(nodes, hold, path) {
     this.#nodes = nodes;
     this.#hold = hold;
+    this.#path = path;
   }
 
   /**
@@ -46,15 +54,16 @@ export class ApprovedCalls {
     const lackedBy = (/** @type {Json[]} */ known) =>
       run.resume.find(({ interruptId, status, payload }) => status === "resolved" && isYes(payload) && !known.some((asked) => asked.interruptId === interruptId));
     const deleted = lackedBy(interrupts) && lackedBy((await readThread(this.#nodes, this.#hold.threadId, this.#init)).interrupts);
-    if (deleted) throw outdatedApproval(deleted.interruptId);
+    if (deleted) throw this.#fail(outdatedApproval(deleted.interruptId));
     return interrupts.flatMap((asked) => {
       const { interrupt, toolCall } = asked, { payload } = resolutionOf(asked, run) ?? {};
       if (!toolCall || !isRequest(interrupt) || refuses(payload)) return [];
       const call = callIn(messages, interrupt.toolCallId), id = call?.id ?? interrupt.toolCallId;
       const result = messages.findLast(({ toolCallId }) => toolCallId === id);
       if (result && !result.metadata?.denied) return [];
-      if (isYes(payload)) return [{ ...toolCall, id, interrupt, editedArgs: payload.editedArgs ?? undefined, isClosed: !call || result !== undefined }];
-      warnOnce('a decision is neither an approval nor a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}');
+      const logged = messages.flatMap(({ toolCalls }) => toolCalls ?? []).flatMap((made) => (made.id === id ? [made.function] : []));
+      if (isYes(payload)) return [{ ...toolCall, id, logged, interrupt, editedArgs: payload.editedArgs ?? undefined, isClosed: !call || result !== undefined }];
+      warnOnce('this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}');
       return [];
     });
   }
@@ -64,10 +73,33 @@ export class ApprovedCalls {
     this.#expected.set(call.id, call);
   }
 
-  /** reject returns the error for a call that cannot run any more. The run fails even if the agent catches it. @param {ApprovedCall} call */
-  reject(call) {
-    this.expect({ ...call, isClosed: true });
-    return outdatedApproval(call.interrupt.id);
+  /** historyOf is `run.history()` for an adapter. Only an own loop may go on after an outdated approval. @param {{ history(): Promise<History> }} run */
+  historyOf(run) {
+    return run.history().catch((error) => Promise.reject(hasCode(error, "interrupt_outdated") ? this.#fail(error) : error));
+  }
+
+  /** reject fails the run for a call that cannot run any more, and returns the error. @param {ApprovedCall} call */
+  reject({ interrupt }) {
+    return this.#fail(outdatedApproval(interrupt.id));
+  }
+
+  /** rejectEdit fails the run for a change of a call, and returns the error. @param {string} message */
+  rejectEdit(message) {
+    return this.#fail(new RunlogError("edit_not_supported", message));
+  }
+
+  /**
+   * checkGiven throws if a program's messages have a call neither as it was shown nor as the conversation has it. The program may
+   * have lowered an amount, or a page may have raised it, so neither version may run.
+   * @param {ApprovedCall} call
+   * @param {{ name: string, input: unknown }} given
+   * @param {unknown[]} forms other inputs that stand for the call, such as the result of a schema
+   */
+  checkGiven(call, { name, input }, forms) {
+    const known = [call, ...call.logged], inputs = [...known.map((one) => inputIn(one.arguments)), ...forms];
+    if (known.some((one) => one.name === name) && inputs.some((one) => one !== undefined && canonical(one) === canonical(input))) return;
+    const advice = `Leave the call as it is, and change its input in the tool. Then approve the interrupt ${call.interrupt.id} again, or cancel it.`;
+    throw this.rejectEdit(`The messages of invoke change the approved call of ${call.name}. ${advice}`);
   }
 
   /**
@@ -85,6 +117,12 @@ export class ApprovedCalls {
       const advice = `Give invoke that tool, and neither messages nor prompt. Then approve the interrupt ${interrupt.id} again, or cancel it.`;
       throw new RunlogError("approved_call_skipped", `The approved call of ${name} has not run. ${advice}`);
     }
+  }
+
+  /** fail returns an error with which the run fails even if the agent catches it. No further step begins. @param {unknown} error */
+  #fail(error) {
+    this.#path.abort(error);
+    return error;
   }
 
   get #init() {

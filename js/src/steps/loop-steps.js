@@ -22,6 +22,8 @@ export class LoopSteps {
   #asked;
   /** The error with which the loop ended on an earlier host. @type {{ error: Error, isReplayed: boolean } | undefined} */
   #earlier;
+  /** The ids by which the framework knows the approved calls. From the first model call on, an id means a new call. @type {Set<string>} */
+  approvedIds = new Set();
 
   /**
    * @param {Scope} scope
@@ -76,6 +78,7 @@ export class LoopSteps {
    * @returns {Promise<T>}
    */
   async model(work, options) {
+    this.approvedIds.clear();
     if (this.#earlier) throw this.#earlier.error;
     const name = this.scope.nextName("model"), gaveUp = this.#storedError();
     const outcome = this.#track(this.scope.step("model", (attempt) => work((this.#asked = attempt)), options));
@@ -88,13 +91,27 @@ export class LoopSteps {
   /** @type {Scope["step"]} */
   step(name, work, options) {
     if (this.#isNew(name)) this.#endAsBefore();
-    return this.#track(this.scope.step(name, work, options));
+    const outcome = this.#track(this.scope.step(name, work, options));
+    this.#keep(options?.callId, () => outcome);
+    return outcome;
   }
 
   /** @type {Scope["tool"]} */
   tool(callId, work, options) {
     if (this.#isNew(`tool:${callId}`)) this.#endAsBefore();
-    return this.#track(this.scope.tool(callId, work, options));
+    const outcome = this.#track(this.scope.tool(callId, work, options));
+    this.#keep(callId, async () => ({ output: await outcome }));
+    return outcome;
+  }
+
+  /** reuse returns the outcome of an approved call if the agent or an earlier loop has executed it. @param {string} callId */
+  reuse(callId) {
+    return this.approvedIds.has(callId) ? this.scope.executions.reuse(this.scope, callId) : undefined;
+  }
+
+  /** @param {string | undefined} callId @param {() => Promise<any>} outcome */
+  #keep(callId, outcome) {
+    if (callId !== undefined && this.approvedIds.has(callId)) this.scope.executions.keep(callId, outcome);
   }
 
   /** @param {string} name */

@@ -80,6 +80,11 @@ export class Scope {
     return this.outer?.past ?? this.#steps.past;
   }
 
+  /** @returns {import("./executions.js").Executions} */
+  get executions() {
+    return this.#steps.executions;
+  }
+
   /** The order of the steps in this scope. It is known when `ready` has resolved. */
   get order() {
     return (this.#order ??= this.#steps.orderOf(this, this.#entered));
@@ -135,7 +140,9 @@ export class Scope {
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, ...options } = {}) {
     this.#steps.toolPlaces.set(callId, this.prefix);
-    return this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata }, ...options });
+    const outcome = this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata }, ...options });
+    if (!this.#steps.hasCall(callId)) this.executions.keep(callId, async () => ({ output: await outcome }));
+    return outcome;
   }
 
   /**

@@ -30,6 +30,7 @@ import { Admission } from "./admission.js";
 import { ApprovedCalls } from "./approved-calls.js";
 import { expiryOf, nameOf } from "./arguments.js";
 import { Abandoned } from "./errors.js";
+import { Executions } from "./executions.js";
 import { abortedEarlier, endingWith } from "./inbox.js";
 import { Outbox } from "./outbox.js";
 import { Performer } from "./performer.js";
@@ -97,7 +98,8 @@ export class Steps {
   constructor(nodes, hold, options) {
     this.#nodes = nodes;
     this.#hold = hold;
-    this.approved = new ApprovedCalls(nodes, hold);
+    this.approved = new ApprovedCalls(nodes, hold, this.#path);
+    this.executions = new Executions(this);
     this.#options = options;
     this.runId = hold.runId;
     this.remains = remainsOf(this);

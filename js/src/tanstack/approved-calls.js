@@ -1,9 +1,36 @@
 // How `chat` gets the calls that a run has approved, and what it has done with them.
+import { parsed } from "../json.js";
+import { inputIn } from "../steps/approved-calls.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
 /** @import { Json } from "../types.js" */
 
 /** askedId returns the id with which `chat` has asked about a call. A transcript changes an id that was used before. @param {Json} interrupt */
 export const askedId = ({ toolCallId, metadata }) => metadata?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId;
+
+/**
+ * locate finds the newest call with an id in model messages or UI messages. Older calls with that id end at the index `older`.
+ * @param {any[]} messages
+ * @param {string} id
+ */
+function locate(messages, id) {
+  const callOf = (/** @type {Json} */ { toolCalls, parts = toolCalls }) => parts?.find((/** @type {Json} */ part) => part.id === id);
+  const resultOf = (/** @type {Json} */ message) => (message.parts ?? [message]).find((/** @type {Json} */ { toolCallId }) => toolCallId === id);
+  const older = messages.slice(0, messages.findLastIndex(callOf)).findLastIndex(resultOf), newer = messages.slice(older + 1);
+  return { callOf, older, first: newer.map(callOf).find(Boolean), result: newer.map(resultOf).findLast(Boolean) };
+}
+
+/**
+ * checkGivenCall throws if a program's messages change a call that `chat` would execute.
+ * @param {ApprovedCalls} approved
+ * @param {ApprovedCall} call
+ * @param {any[]} messages
+ */
+export function checkGivenCall(approved, call, messages) {
+  const { first, result } = locate(messages, askedId(call.interrupt));
+  if (!first || (result && !parsed(result.content)?.pendingExecution)) return; // model messages have an approval as such a result
+  const { name, arguments: args } = first.function ?? first;
+  approved.checkGiven(call, { name, input: inputIn(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
+}
 
 /**
  * withCallAsShown returns model messages or UI messages in which `chat` finds a call once, and as its approver saw it. An input can
@@ -13,10 +40,7 @@ export const askedId = ({ toolCallId, metadata }) => metadata?.["tanstack:interr
  */
 export function withCallAsShown(messages, { interrupt, name, arguments: args }) {
   const id = askedId(interrupt), shown = { name, arguments: args };
-  const callOf = (/** @type {Json} */ { toolCalls, parts = toolCalls }) => parts?.find((/** @type {Json} */ part) => part.id === id);
-  const hasResult = (/** @type {Json} */ message) => (message.parts ?? [message]).some((/** @type {Json} */ { toolCallId }) => toolCallId === id);
-  const older = messages.slice(0, messages.findLastIndex(callOf)).findLastIndex(hasResult); // a model can use an id again
-  const first = messages.slice(older + 1).map(callOf).find(Boolean);
+  const { callOf, older, first } = locate(messages, id);
   return messages.flatMap((message, at) => {
     if (at <= older || !callOf(message)) return [message];
     const [field, restored] = message.parts ? ["parts", { ...first, ...shown }] : ["toolCalls", { ...first, function: shown }];
@@ -26,17 +50,25 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
 }
 
 /**
- * settling returns middleware that settles the calls which `chat` has executed, or has left to the browser or to other middleware.
+ * settling returns middleware that expects the calls whose tools or decisions `chat` has.
+ * It settles those which `chat` has executed, or has left to the browser or to other middleware.
  * @param {ApprovedCalls} approved
- * @param {ApprovedCall[]} calls whose decisions `chat` gets
+ * @param {ApprovedCall[]} calls
+ * @param {ApprovedCall[]} resumed those whose decisions `chat` gets
+ * @param {Json[]} [given] the option `tools`. Middleware and MCP servers can add others
  */
-export function settling(approved, calls) {
-  let open = calls;
+export function settling(approved, calls, resumed, given = []) {
+  let open = resumed;
+  const expect = (/** @type {Json[]} */ tools) => {
+    for (const call of calls) if (resumed.includes(call) || tools.some(({ name }) => name === call.name)) approved.expect(call);
+  };
+  expect(given);
   const settle = (/** @type {ApprovedCall[]} */ some) => some.forEach(({ id }) => approved.settled.add(id));
   return {
     name: "runlog-approvals",
-    /** From the first model call on, an id means a new call. @param {Json} context */
-    onConfig({ phase }) {
+    /** From the first model call on, an id means a new call. @param {Json} context @param {Json} config */
+    onConfig({ phase }, { tools }) {
+      expect(tools);
       if (phase === "beforeModel") open = [];
     },
     /** @param {unknown} _ @param {{ results: Json[] }} phase */

@@ -10,7 +10,7 @@ import { refuseMistakes } from "../options/names.js";
 import { withResults } from "../records/earlier.js";
 import { LoopSteps } from "../steps/loop-steps.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
-import { askedId, settling, withCallAsShown } from "./approved-calls.js";
+import { askedId, checkGivenCall, settling, withCallAsShown } from "./approved-calls.js";
 import { toChatMessages, withPartsMark } from "./chunks.js";
 import { asAnswered } from "./layout.js";
 import { ModelCalls, errorOf } from "./model-calls.js";
@@ -33,10 +33,12 @@ export async function invoke(run, chat, given) {
   const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const loop = new Loop(steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
-  const history = withIdsOfBranch(withNewestAnswers(await run.history(), run.runId));
+  const runSteps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]);
+  const history = withIdsOfBranch(withNewestAnswers(await runSteps.approved.historyOf(run), run.runId));
   scope.restoreEarlier(loop.tools.context);
   loop.restrict(needsOf("approvalsNeed", approvalsNeed), history.interrupts, run.runId);
-  const runSteps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]), approved = await expectCalls(runSteps, history, run.runId, options);
+  const approved = await approvedCallsOf(runSteps, history, run.runId, options);
+  steps.approvedIds = new Set(approved.map(({ interrupt }) => askedId(interrupt)));
   const passed = options.messages ? [] : passedOver(history);
   const decided = askedCalls(history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)));
   loop.model.takenIds = new Set([...askedCalls(history.interrupts).map(([asked]) => asked), ...openCallIds(history.messages)]);
@@ -51,7 +53,7 @@ export async function invoke(run, chat, given) {
   const readable = withNotes(options.messages ?? withWaitingCallsClosed(history, resume ?? []), history.messages, await runSteps.rejected(history.messages, options.adapter.model));
   const messages = options.messages ? forModel(readable, allowUntrustedInstructions) : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
   const decisionOf = (/** @type {Json} */ { interrupt }) => resume?.find((/** @type {Json} */ { interruptId }) => interruptId === interrupt.id);
-  const resumed = approved.filter(decisionOf), { ended, ...settler } = settling(runSteps.approved, resumed);
+  const resumed = approved.filter(decisionOf), { ended, ...settler } = settling(runSteps.approved, approved, resumed, options.tools);
   for (const call of resumed) {
     const { editedArgs = null } = decisionOf(call).payload ?? {}; // the program can pass its own `resume`
     if (editedArgs !== null) loop.tools.edits.set(askedId(call.interrupt), editOf({ ...call, editedArgs }, history.messages));
@@ -85,17 +87,17 @@ function withIdsOfBranch({ messages, interrupts }) {
 }
 
 /**
- * expectCalls returns the approved calls that the run must execute. It throws if one of them cannot run.
+ * approvedCallsOf returns the calls that the run has approved. It throws if one of them cannot run.
  * @param {Steps} steps
  * @param {History} history
  * @param {string} runId
  * @param {Json} options of `chat`. Its messages can have a call that the history has lost
  */
-async function expectCalls(steps, history, runId, { messages }) {
+async function approvedCallsOf(steps, history, runId, { messages }) {
   const calls = await steps.approved.find(history, { runId, resume: await steps.decisions() }, { isRequest: ({ metadata }) => metadata?.kind === "approval" });
   for (const call of calls) {
     if (call.isClosed && (!messages || isSettled(history, call.interrupt.id))) throw steps.approved.reject(call);
-    steps.approved.expect(call);
+    if (messages && !steps.executions.has(askedId(call.interrupt))) checkGivenCall(steps.approved, call, messages);
   }
   return calls;
 }

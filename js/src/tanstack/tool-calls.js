@@ -98,12 +98,16 @@ export class ToolCalls {
       }
     };
     try {
-      const isEdited = this.edits.has(toolCallId) && this.#steps.scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0; // 06136c83 has used this name
+      const first = this.#steps.reuse(toolCallId), { scope } = this.#steps;
+      if (first) {
+        const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`); // the first loop has failed between them
+        if (!lacksResult) this.answered.add(toolCallId);
+        return outputOf(await first, context);
+      }
+      const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0; // 06136c83 has used this name
       if (this.#filtered || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp) {
         const stored = await this.#steps.step(`execute:${toolCallId}`, (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf), { ...settings, exact: true, callId: toolCallId });
-        if ("question" in stored) throw stored.question;
-        if (stored.metadata) context.setResultMetadata(stored.metadata);
-        return stored.output;
+        return outputOf(stored, context);
       }
       const describe = (/** @type {unknown} */ output) => (typeof output === "string" ? { ...metadata, tanstack: { toolResultKind: "text" } } : withPartsMark(output, metadata));
       const result = this.#steps.tool(toolCallId, run, { ...settings, metadata: describe });
@@ -114,6 +118,17 @@ export class ToolCalls {
       throw error;
     }
   }
+}
+
+/**
+ * outputOf gives `chat` what a tool has returned or asked.
+ * @param {import("../steps/executions.js").Execution} execution
+ * @param {any} context of the tool
+ */
+function outputOf({ output, metadata, question }, context) {
+  if (question) throw question;
+  if (metadata) context.setResultMetadata(metadata);
+  return output;
 }
 
 /**
