@@ -160,7 +160,7 @@ func (c *retryCmd) print(t *cli.Terminal, r retried) error {
 	}
 	text := cli.OneLine(line)
 	for _, id := range r.Passed {
-		text += "\n  passed " + cli.OneLine(string(id)) + ": send its message again"
+		text += "\n  passed " + cli.OneLine(string(id)) + ": send its message again, with a new key"
 	}
 	_, err := fmt.Fprintln(t.Out, text)
 	return err
