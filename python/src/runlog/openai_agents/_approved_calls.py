@@ -30,9 +30,7 @@ def check_edit(execution: Execution, decision: Decision, item: ToolApprovalItem)
     """Raises if an approver has changed the arguments."""
     edited = decision.payload.get("editedArgs") if isinstance(decision.payload, dict) else None
     if edited is not None and edited != _arguments(item.arguments):
-        cause = (
-            f"The decision about the interrupt {decision.id} has editedArgs, which this SDK cannot apply."
-        )
+        cause = f"The decision about the interrupt {decision.id} has editedArgs, which this SDK cannot apply."
         raise execution.fail(_EditNotSupported("edit_not_supported", f"{cause} Approve the call as it is, or deny it."))
 
 
