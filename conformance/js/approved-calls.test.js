@@ -185,6 +185,13 @@ for (const host of Object.keys(hosts)) {
       assert.deepEqual([await chat.approve(replaced), await chat.approve(shown)], [unpaid("interrupt_outdated"), paid(20)]);
     });
 
+    it("the replacement stays open if its call's old version is denied or cancelled", async () => {
+      for (const closing of [{ status: "resolved", payload: { approved: false } }, { status: "cancelled" }]) {
+        const chat = new Chat(host), { interruptId } = await chat.request(10), shown = await chat.request(20, { branch: { newBranch: true } });
+        assert.deepEqual([await chat.turn({ resume: [{ interruptId, ...closing }] }), await chat.approve(shown)], [unpaid("completed"), paid(20)]);
+      }
+    });
+
     it("only an own loop may go on after an outdated approval", async () => {
       const chat = new Chat(host), replaced = await chat.request(10);
       await chat.request(20, { branch: { newBranch: true } });

@@ -53,7 +53,7 @@ export async function invoke(run, agent, given = {}) {
       const denied = passedOver(conversation);
       const decided = interrupts.filter(({ byRunId }) => byRunId === run.runId).map(({ interrupt }) => interrupt.toolCallId);
       options.messages = await promptOf(run[stepsMember].approved, approved, conversation, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
-      loop.isIdle = onlyClosesOlder(conversation, run.runId) && (await loop.scope.changed("runlog.idle"));
+      loop.isIdle = onlyClosesOlder(conversation, run.runId, await run[stepsMember].decisions()) && (await loop.scope.changed("runlog.idle"));
       for (const toolCallId of denied) loop.deny(toolCallId);
       loop.takenIds = new Set(openCallIds(messages, [...denied, ...decided]));
     }

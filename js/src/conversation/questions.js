@@ -72,13 +72,23 @@ export const outdatedApproval = (interruptId) =>
   new RunlogError("interrupt_outdated", `The approved call cannot run, because the conversation has gone on without it. Cancel the interrupt ${interruptId}.`);
 
 /**
- * onlyClosesOlder reports whether a run only denies or cancels interrupts of older turns, while the newest call still waits.
+ * closesOtherBranch reports whether a decision denies or cancels the interrupt of a turn that the user has replaced.
+ * @param {Asked[]} interrupts of the branch
+ * @param {Record<string, any>} decision
+ */
+export const closesOtherBranch = (interrupts, { interruptId, status, payload }) =>
+  (status === "cancelled" || refuses(payload)) && !interrupts.some((asked) => asked.interruptId === interruptId);
+
+/**
+ * onlyClosesOlder reports whether a run only denies or cancels interrupts of older or replaced turns, while the newest call still waits.
  * @param {import("../../index.js").History} history
  * @param {string} runId
+ * @param {Array<Record<string, any>>} resume
  */
-export function onlyClosesOlder({ messages, interrupts }, runId) {
+export function onlyClosesOlder({ messages, interrupts }, runId, resume) {
   const newest = interrupts.at(-1), answered = interrupts.filter(({ byRunId }) => byRunId === runId);
   const closesOlder = (/** @type {Asked} */ asked) => asked.runId !== newest?.runId && (asked.status === "cancelled" || refuses(asked.response));
   const lastTurn = messages.slice(messages.findLastIndex(({ role }) => role === "user") + 1);
-  return answered.length > 0 && answered.every(closesOlder) && openCallIds(lastTurn).some((id) => id === newest?.interrupt.toolCallId);
+  const decides = answered.length > 0 || (resume.length > 0 && resume.every((decision) => closesOtherBranch(interrupts, decision)));
+  return decides && answered.every(closesOlder) && openCallIds(lastTurn).some((id) => id === newest?.interrupt.toolCallId);
 }

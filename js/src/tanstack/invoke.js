@@ -4,7 +4,7 @@ import { withNewestAnswers } from "../cluster/history.js";
 import { withNotes } from "../conversation/attachments.js";
 import { findCall, openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/instructions.js";
-import { isApprovedBy, isRestricted, needsOf, onlyClosesOlder, restricted } from "../conversation/questions.js";
+import { closesOtherBranch, isApprovedBy, isRestricted, needsOf, onlyClosesOlder, restricted } from "../conversation/questions.js";
 import { callEvents, resultEvent } from "../events.js";
 import { refuseMistakes } from "../options/names.js";
 import { withResults } from "../records/earlier.js";
@@ -46,9 +46,9 @@ export async function invoke(run, chat, given) {
   const input = run.input ?? (history.interrupts.length > 0 && (await runSteps.input())); // `record` gives none
   const { resume: answers, parentRunId } = { ...input, ...options };
   const isOpen = (/** @type {string} */ id) => !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
-  const resume = answers?.filter((/** @type {any} */ answer) => isOpen(answer.interruptId) && (options.messages || !closesOtherBranch(history, answer)));
+  const resume = answers?.filter((/** @type {any} */ answer) => isOpen(answer.interruptId) && (options.messages || !closesOtherBranch(history.interrupts, answer)));
   // Without an answer, `chat` would ask the newest interrupt again, and so replace the one that an approver sees.
-  if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId)) return "";
+  if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId, answers)) return "";
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
   const readable = withNotes(options.messages ?? withWaitingCallsClosed(history, resume ?? []), history.messages, await runSteps.rejected(history.messages, options.adapter.model));
   const messages = options.messages ? forModel(readable, allowUntrustedInstructions) : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
@@ -113,13 +113,6 @@ function passedOver({ messages, interrupts }) {
   for (const { toolCallId } of messages) open.delete(toolCallId);
   return interrupts.filter(({ status, interrupt }) => status === "cancelled" && open.delete(interrupt.toolCallId));
 }
-
-/**
- * closesOtherBranch reports whether an answer cancels the interrupt of a turn that the user has replaced. `chat` would reject it.
- * @param {History} history
- * @param {Json} answer
- */
-const closesOtherBranch = ({ interrupts }, { interruptId, status }) => status === "cancelled" && !interrupts.some((asked) => asked.interruptId === interruptId);
 
 /**
  * isSettled reports whether the call of an approval has its result. An earlier run has then acted on an earlier answer.
