@@ -159,7 +159,8 @@ func TestSnapshotInstall(t *testing.T) {
 				t.Errorf("restored %d times", got)
 			}
 			m, err := c.nodes[away].snapshots.Newest()
-			if err != nil || m.Kind != snapshot.Marker || m.Restored < m.Index {
+			// The first snapshot is the received one. The entries after it can be enough for a marker of the node's own.
+			if err != nil || m.Kind != snapshot.Marker || m.Seq == 1 && m.Restored < m.Index {
 				t.Errorf("after the restore: %+v, %v", m, err)
 			}
 			c.proposeBig(t, via, 320, 330)
