@@ -52,7 +52,7 @@ export const features = [
   ["log.history", "Client.history", "client.Client.Branch client.PageQuery"],
   ["log.search", "Client.search", "client.Client.Search event.SearchQuery event.RunFilter"],
   ["log.stats", "Client.stats", "client.Client.Stats event.RunFilter"],
-  ["log.threads", "Client.threads", "client.Client.ListThreads client.ThreadListQuery"],
+  ["log.threads", "Client.threads", "client.Client.ListThreads client.ThreadListQuery", { children: { go: "NoChildren" } }],
   ["log.runs", "Client.runs", "client.Client.Runs event.RunQuery"],
   ["log.interrupts", "Client.interrupts", "client.Client.Interrupts event.InterruptQuery"],
   ["log.changes", "Client.changes", "client.Client.Changes client.ChangesFrom", { from: { python: "after" } }],
@@ -113,4 +113,4 @@ export const features = [
 ];
 
 /** The methods that only Python has, and what JavaScript uses for the same work. */
-export const onlyPython = { "Client.append": "log.record", "Run.race": "Promise.race" };
+export const onlyPython = { "Client.append": "log.record", "Client.drain_on": "process.on with log.drain", "Run.race": "Promise.race" };
