@@ -253,3 +253,19 @@ async def catch_the_error_of_a_replaced_call(shop: Shop) -> None:
     _, old = await shop.ask(new_branch=True)
     outcome = await shop.stage.turn(catches, {"resume": [shop.decision(old)]}, "failed")
     assert (outcome.error.code, shop.paid, old in await shop.listed()) == ("interrupt_outdated", [], True)
+
+
+async def invoke_twice(shop: Shop) -> None:
+    """A second loop in the approving run, such as a fallback, does not pay again."""
+
+    async def twice(run: runlog.Run) -> None:
+        with contextlib.suppress(PermissionError):
+            await shop.agent(run)
+        shop._trouble = ""
+        await shop.agent(run)
+
+    for trouble in ("", "failure at model"):
+        [request] = await shop.ask()
+        shop.paid, shop._trouble = [], trouble
+        await shop.stage.turn(twice, {"resume": [shop.decision(request)]})
+        assert shop.paid == [request.euros]

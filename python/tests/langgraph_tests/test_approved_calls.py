@@ -23,6 +23,7 @@ from random_approvals import (
     Shop,
     approve_after_a_regenerate,
     catch_the_error_of_a_replaced_call,
+    invoke_twice,
 )
 from runlog.langgraph import durable_tools, invoke
 from stage import Stage
@@ -133,3 +134,8 @@ async def test_a_call_that_is_asked_again_shows_what_will_run(stage: Stage, kind
 
 async def test_a_caught_error_fails_the_run(stage: Stage) -> None:
     await catch_the_error_of_a_replaced_call(InTheTool(stage))
+
+
+@both_kinds
+async def test_a_second_invoke_pays_nothing(stage: Stage, kind: type[Shop]) -> None:
+    await invoke_twice(kind(stage))

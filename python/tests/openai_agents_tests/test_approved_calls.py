@@ -17,6 +17,7 @@ from random_approvals import (
     Shop,
     approve_after_a_regenerate,
     catch_the_error_of_a_replaced_call,
+    invoke_twice,
 )
 from runlog.openai_agents import invoke
 from stage import Stage, question
@@ -114,3 +115,7 @@ async def test_the_error_for_a_result_in_place_of_a_decision_has_the_right_form(
 
 async def test_a_caught_error_fails_the_run(stage: Stage) -> None:
     await catch_the_error_of_a_replaced_call(Desk(stage))
+
+
+async def test_a_second_invoke_pays_nothing(stage: Stage) -> None:
+    await invoke_twice(Desk(stage))
