@@ -98,6 +98,14 @@ func situations(t tb) []situation {
 		commands: slices.Concat(repeatedTurn, commands{batch(t, "dead", moreArguments)}),
 		want:     event.CodeInvalidEvent,
 	}, {
+		name:     "that server comes back, and asks about its own call with the same ids",
+		commands: commands{batch(t, "dead", inThread("dead"), startsCall), laterTurn[0], approval, batch(t, "dead", asksAboutCall)},
+		want:     event.CodeInvalidEvent,
+	}, {
+		name:     "an older run asks with both ids of an approval",
+		commands: commands{batch(t, "dead", inThread("dead")), laterTurn[0], approval, batch(t, "dead", asksAboutCall)},
+		want:     event.CodeInvalidEvent, since: event.LevelIdleRuns, before: "done",
+	}, {
 		name: "an older lenient run continues an approved call without its start",
 		commands: commands{
 			event.CreateRun{Run: "dead", Thread: "t", Started: begins, Grammar: event.GrammarLenient}, laterTurn[0], approval, batch(t, "dead", moreArguments),

@@ -146,7 +146,10 @@ func checkAnswersBehind(tx *transaction, r *stored.Run, events []event.Event) (e
 			if mayRepeat && writesCall(tx, &events[n]) {
 				continue
 			}
-			if displaces(tx, r, &events[n], i) {
+			switch displaced, err := displaces(tx, r, &events[n], i); {
+			case err != nil:
+				return nil, err
+			case displaced:
 				const reason = "another open run has the answer to interrupt %q, so a new call or interrupt needs another id"
 				return &event.InvalidEvent{Index: n, Reason: fmt.Sprintf(reason, i.ID)}, nil
 			}
@@ -171,17 +174,36 @@ func approvedBy(all threadInterrupts, runs []*stored.OpenRun) (approved threadIn
 
 // displaces reports whether an event of r writes the call of an interrupt again, or asks something else with its id. A run that
 // has answers to some interrupts may repeat the others.
-func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interrupt) bool {
+func displaces(tx *transaction, r *stored.Run, e *event.Event, i *stored.Interrupt) (bool, error) {
 	if writesCall(tx, e) {
-		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID)
+		return createdBefore(r.SID, i.ApprovedBy) && slices.Contains(event.SpellingsOfCall(i.Call), e.Header.ID), nil
 	}
 	if d := e.Header.Dialogue; d == nil || !slices.Contains(d.Asked, i.ID) {
-		return false
+		return false, nil
 	}
 	if i.Call == "" {
-		return i.Pinned && r.Answers == 0
+		return i.Pinned && r.Answers == 0, nil
 	}
-	return event.AskedCalls(e.Raw)[i.ID] != i.Call
+	if event.AskedCalls(e.Raw)[i.ID] != i.Call {
+		return true, nil
+	}
+	return meansOlderCall(tx, r, i)
+}
+
+// meansOlderCall reports whether r, which asks with both ids of an interrupt, means another call. The host of the approval would get
+// that call. A run that is older than the asker means the same call only if both repeat the interrupt of a third run.
+func meansOlderCall(tx *transaction, r *stored.Run, i *stored.Interrupt) (bool, error) {
+	if tx.level < event.LevelIdleRuns || !createdBefore(r.SID, i.AskedBy) {
+		return false, nil
+	}
+	asker, err := tx.state.RunOf(i.AskedBy)
+	if err != nil {
+		return false, err
+	}
+	if asker.Answers == 0 {
+		return true, nil
+	}
+	return hasCall(tx, r, i.Call)
 }
 
 func createdBefore(a, b stored.StreamID) bool { return slices.Compare(a[:], b[:]) < 0 }
@@ -203,15 +225,20 @@ func blocksApproval(tx *transaction, run stored.StreamID, i *stored.Interrupt) (
 	if err != nil {
 		return false, err
 	}
+	if has, err := hasCall(tx, r, i.Call); !has || tx.level < event.LevelIdleRuns {
+		return has, err
+	}
+	return hasWrittenSince(tx, r, i.AskedBy)
+}
+
+// hasCall reports whether an open run has started a call with this id, or has given it a result.
+func hasCall(tx *transaction, r *stored.Run, call string) (bool, error) {
 	used, err := tx.state.UsedIDs(r)
 	if err != nil {
 		return false, err
 	}
 	walk := event.NewWalk(r.Progress(), event.Rules{Used: used.Has})
-	if has := slices.ContainsFunc(event.SpellingsOfCall(i.Call), walk.HasCall); !has || tx.level < event.LevelIdleRuns {
-		return has, nil
-	}
-	return hasWrittenSince(tx, r, i.AskedBy)
+	return slices.ContainsFunc(event.SpellingsOfCall(call), walk.HasCall), nil
 }
 
 // hasWrittenSince reports whether an open run with events has got one after another run began. The time in its head does not tell,
