@@ -50,6 +50,7 @@ export const summaries = {
 
     const plain = office.serve({}, "lives", next), last = await office.say(run, "Q7", {}, [history]);
     await last.run.ended("completed");
+    await last.job.message("history"); // the program has no gate, so its report can come after the run's end
     assert.deepEqual(seenBy(last.job), ["Q0 Q1 Q2 Q3 Q4 Q5 Q6 Q7"]);
     await stop(plain);
   },
@@ -129,6 +130,7 @@ export const summaries = {
     await run.ended("waiting");
     const answered = await office.say(run, "", approval("ask"), [history]);
     await answered.run.ended("completed");
+    await answered.job.message("history");
     assert.deepEqual([...seenBy(host), ...seenBy(job), ...seenBy(answered.job)], Array(3).fill("Q0 Q1 Q2 Q3"));
     await stop(host);
   },
