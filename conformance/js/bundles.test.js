@@ -1,5 +1,6 @@
 // What a bundler makes of the package.
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
 import { it } from "node:test";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
@@ -34,6 +35,20 @@ for (const [name, adapter] of Object.entries(adapters)) {
     assert.equal(await page.result((await page.ask({ n: 21 }, { agent })).runId), 42);
   });
 }
+
+it("no module imports itself through others", async () => {
+  const folder = `${import.meta.dirname}/../../js`, entryPoints = readdirSync(folder).filter((name) => name.endsWith(".js"));
+  const { metafile: { inputs } } = await build({ entryPoints, absWorkingDir: folder, bundle: true, packages: "external", format: "esm", outdir: "unused", write: false, metafile: true });
+  const checked = new Set();
+  /** @param {string} path @param {string[]} importers */
+  function check(path, importers) {
+    assert.ok(!importers.includes(path), [...importers, path].join(" → "));
+    if (!checked.has(path)) for (const imported of inputs[path].imports) if (!imported.external) check(imported.path, [...importers, path]);
+    checked.add(path);
+  }
+  for (const path of entryPoints) check(path, []);
+  assert.ok(checked.has("src/cluster/history.js"));
+});
 
 it("a second copy of the package works with the runs of the first one", async () => {
   const { exports: copy } = await bundle('export { runlog } from "@runlog/client"; export { fetchFor } from "@runlog/client/models";');

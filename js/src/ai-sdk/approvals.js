@@ -1,4 +1,4 @@
-import { asSent } from "../cluster/history.js";
+import { asSent } from "../conversation/call-ids.js";
 import { isApprovedBy, isRestricted, refuses } from "../conversation/questions.js";
 /** @import { History } from "../types.js" */
 

@@ -1,11 +1,11 @@
 // The requests of one chat. The SDK starts a request for each message at once, and `stop()` aborts only the newest one.
 // So the requests take turns here, and an abort ends all of them.
 import { copiesOf } from "../cluster/copies.js";
+import { wasDeleted } from "../cluster/deleted.js";
 import { readThread } from "../cluster/history.js";
 import { RunlogError, hasCode } from "../error.js";
 import { pause, unlessAborted } from "../platform/pause.js";
 import { Chunks, earlierChunks } from "./chunks.js";
-import { wasDeleted } from "./deleted.js";
 import { Given, addChunk } from "./edits.js";
 import { Loaded } from "./loaded.js";
 import { unlessDown } from "./outage.js";

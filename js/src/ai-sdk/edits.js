@@ -1,6 +1,6 @@
 // What a page has done to its messages with `setMessages`. A page can also be behind the log, because other tabs write to
 // the same thread. So its messages are compared with those that it was given, and not with the log.
-import { asSent } from "../cluster/history.js";
+import { asSent } from "../conversation/call-ids.js";
 
 /**
  * @typedef {{ id: string, role: string, parts: any[] }} Message

@@ -1,9 +1,7 @@
 // What a page has posted to a route. The cluster trusts the route's key, so the rules for tickets are applied here.
-import { findBranch } from "../cluster/branches.js";
 import { isRestricted } from "../conversation/questions.js";
-import { wasDeleted } from "./deleted.js";
 import { keptBefore, lackingRows, withRows } from "./table.js";
-import { answerId as answerIdOf, answeredAs, sameCall, toUIMessages } from "./ui-messages.js";
+import { answerId as answerIdOf, answeredAs, sameCall } from "./ui-messages.js";
 
 /** Refusal is a mistake of the page, which gets its text. */
 export class Refusal extends Error {
@@ -54,22 +52,16 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
     chatId: posted.id,
     messages: [last],
     shown: [posted.posted ?? earlier].flat().filter(isMessage),
-    async choose(thread, newest) {
-      if (!fromPage) return newest;
-      const queued = toUIMessages({ messages: (thread.queued ?? []).flatMap(({ messages }) => messages), interrupts: [] });
-      if (upTo(queued, earlier)) return newest;
-      return (await findBranch(nodes, thread, newest, (branch) => upTo(toUIMessages(branch), earlier) !== undefined)) ?? newest;
-    },
+    endIn: fromPage ? (logged) => endIn(logged, earlier) : undefined,
+    oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast()],
     async edit(logged, thread, rewrite) {
       if ([...logged, ...given].some((message) => message?.id === last.id && message.role !== last.role)) throw new Refusal(400, "A message with another role has this id.");
       if (!trusted && thread.interrupts.some(({ interruptId, interrupt, status }) => status === "pending" && isRestricted(interrupt) && decides(interruptId))) {
         throw new Refusal(403, "An answer to this question needs the permission write.");
       }
-      const followed = fromPage && last.role === "user" && upTo(logged, earlier);
-      if (followed) return followed;
-      const kept = fromTable && last.role === "user" ? keptBefore(logged, last, later) : logged;
+      if (!fromTable) return logged;
+      const kept = last.role === "user" ? keptBefore(logged, last, later) : logged;
       if (earlier.length === 0) return kept;
-      if (!fromTable) return logged.length > 0 || (await wasDeleted(nodes, thread)) ? logged : [...checked(earlier), checkedLast()];
       const isAnswer = last.role === "assistant";
       if (isAnswer && later.some(isTurn)) return kept; // the chat has gone on without this tab
       const lacking = await lackingRows(nodes, thread, rewrite, kept, isAnswer ? [...earlier, last] : earlier);
@@ -82,16 +74,16 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
 }
 
 /**
- * upTo returns the logged messages up to the last one that a page shows, or nothing if they lack it. An answer that has failed or
+ * endIn returns the index after the last message that a page shows, or nothing if the log lacks it. An answer that has failed or
  * was stopped can be empty. Then only its question has its id.
  * @param {any[]} logged
  * @param {any[]} shown
  */
-function upTo(logged, shown) {
-  if (shown.length === 0) return [];
+function endIn(logged, shown) {
+  if (shown.length === 0) return 0;
   const id = shown.at(-1)?.id;
   const at = logged.findLastIndex((message) => message.id === id || (message.role === "user" && answerIdOf(message) === id));
-  return at < 0 ? undefined : logged.slice(0, at + 1);
+  return at < 0 ? undefined : at + 1;
 }
 
 /** @param {any[]} messages that the log will get */

@@ -1,8 +1,9 @@
 // What a request of a chat asks the log for.
 import { askAsAllowed } from "../client/ask.js";
-import { cancelAhead, cancelBehind, cancelsOf, tryQueuedEdit } from "../client/replace.js";
+import { cancelAhead, cancelsOf, readPlan, unqueue } from "../client/post.js";
 import { placeAfter } from "../cluster/branches.js";
 import { copiesOf } from "../cluster/copies.js";
+import { ordinalOf } from "../cluster/deleted.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { claimsLevel } from "../cluster/level.js";
 import { runPath } from "../cluster/nodes.js";
@@ -10,7 +11,6 @@ import { tail } from "../cluster/tail.js";
 import { askedBy } from "../conversation/questions.js";
 import { fallback, hasCode } from "../error.js";
 import { digest } from "../platform/digest.js";
-import { ordinalOf } from "./deleted.js";
 import { fromQuestion, resultOf } from "./from-ui.js";
 import { markOf, marked } from "./marks.js";
 import { withoutOldApprovals } from "./old-approvals.js";
@@ -28,8 +28,10 @@ import { answerId, chosenIds, sameCall } from "./ui-messages.js";
  * @property {object} [body]
  * @property {import("./loaded.js").Loaded} [loaded] the part of the thread that the page has
  * @property {AskOptions} [asking] the options of a route
- * @property {(thread: Thread, newest: Branch) => Promise<Branch>} [choose] returns the branch that a question continues
+ * @property {(logged: any[]) => number | undefined} [endIn] with it, a question follows the end of the page's list, on any branch
+ * @property {() => any[]} [oldChat] returns the messages for an empty thread
  * @property {(logged: any[], thread: Thread, rewrite: Rewrite) => Promise<any[]>} edit makes the page's edits in a conversation
+ * @typedef {import("../conversation/plan.js").Plan<Rewrite>} Plan
  * @typedef {Object} Reply the answer that a request of a chat streams
  * @property {string} messageId
  * @property {any[]} parts what earlier runs have added to it
@@ -84,65 +86,64 @@ async function ask(log, { chatId, body, asking, signal }, input, options) {
   return log._tenant.inCluster(runId);
 }
 
-/** @type {(log: Client, request: ChatRequest, thread: Thread) => Promise<Branch>} */
-const branchOf = (log, { loaded }, thread) => loaded?.read(thread) ?? readBranch(log._nodes, thread);
+/**
+ * planFor applies the rule for posted lists to UI messages.
+ * @param {Client} log
+ * @param {ChatRequest} request
+ * @param {Thread} thread
+ */
+async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, edit, endIn, oldChat }, thread) {
+  const last = messages.at(-1);
+  /** @type {import("../conversation/plan.js").List} */
+  const list = {
+    said: last.role === "assistant" ? [] : [last], earlier: messages.slice(0, -1), oldChat, endIn: (logged) => endIn?.(logged),
+    compare(queued) {
+      if (JSON.stringify(queued.content) !== JSON.stringify(fromQuestion(last).content)) return "edited";
+      return markOf(queued).answerId === chosenIds.get(last) ? "same" : "resent";
+    },
+    resultsFor: ({ logged }) => logged.slice(-1).flatMap((caller) => outputsIn(shown, caller).map((result) => ({ caller, result }))),
+  };
+  return readPlan(nodes, list, { removesTurns: endIn ? "always" : "never", answersCalls: "open", dismissesInterrupts: true }, {
+    thread, newest: await (loaded?.read(thread) ?? readBranch(nodes, thread)),
+    convert: (branch) => new Rewrite(nodes, thread, branch),
+    edit: (rewrite) => edit(rewrite.logged, thread, rewrite),
+  });
+}
 
 /**
- * sendQuestion returns the run that answers the last message. A new question joins the queue of the thread. If the
- * branch has the question already, the user has edited it or wants another answer.
+ * sendQuestion follows the plan for the last message, and returns the id of its run.
  * @param {Client} log
  * @param {ChatRequest} request
  * @returns {Promise<string>}
  */
 async function sendQuestion(log, request) {
-  const { chatId, messages, asking } = request;
-  const last = messages.at(-1);
+  const { chatId, asking, signal } = request;
   const [thread, canQueue] = await Promise.all([readThread(log._nodes, log._tenant.inCluster(chatId)), log._level.has(claimsLevel)]);
-  const { queued = [] } = thread;
-  const waiting = queued.find((run) => run.messages.some(({ id }) => id === last.id));
-  if (waiting) {
-    const logged = waiting.messages.find(({ id }) => id === last.id);
-    const isEdited = JSON.stringify(logged?.content) !== JSON.stringify(fromQuestion(last).content);
-    const isRepeated = !isEdited && markOf(logged).answerId === chosenIds.get(last);
-    const asked = isRepeated ? waiting.runId : await tryQueuedEdit(thread, waiting, fromQuestion(last), (messages, place) => ask(log, request, { messages }, place));
-    if (asked) {
-      await cancelReplaced(log, request, asked); // the first request may have failed before that
-      return asked;
-    }
-    if (isEdited) await cancelBehind(log, thread, waiting, request.signal);
-    await cancel(log, waiting.runId, request.signal); // the user has edited the question before its turn
-    return sendQuestion(log, request);
-  }
-  const newest = await branchOf(log, request, thread);
-  const branch = (await request.choose?.(thread, newest)) ?? newest;
-  const rewrite = new Rewrite(log._nodes, thread, branch);
-  const waits = new Set(queued.flatMap((run) => run.messages.map(({ id }) => id)));
-  for (const { id } of branch.messages) waits.delete(id); // the run has taken it since the thread was read
-  const edited = (await request.edit(rewrite.logged, thread, rewrite)).filter(({ id }) => !waits.has(id));
-  const at = edited.findIndex(({ id }) => id === last.id);
-  const before = at < 0 ? edited : edited.slice(0, at);
-  const { messages: added, place } = await rewrite.to([...before, last]);
-  const answer = rewrite.logged.at(-1), own = (request.shown ?? messages).findLast(({ id }) => id === answer?.id);
-  // While the run is open, a call without a result can be one that its host works on.
-  if (own && (thread.runs[0].ended || branch !== newest) && before.includes(answer)) added.splice(place ? -1 : 0, 0, ...outputsOf(answer, own));
-  const row = before.at(-1), posted = request.shown?.findLast(({ id }) => id === row?.id);
-  if (posted && row.role === "assistant" && !rewrite.logged.includes(row)) added.splice(-1, 0, ...withRowVersion(outputsOf(row, posted), thread));
-  const appended = canQueue && branch === newest ? { onBusy: /** @type {const} */ ("enqueue") } : placeAfter(branch);
-  const options = { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) };
-  const interrupts = [...new Set([...newest.interrupts, ...branch.interrupts])];
-  const runId = await ask(log, request, { messages: added, resume: cancelsOf(interrupts) }, options);
-  if (place || branch !== newest) await cancelReplaced(log, request, runId);
+  const plan = await planFor(log, request, thread), editsQueue = plan.unqueued.length > 0;
+  const runId = plan.repeats ?? (await (editsQueue ? editQueued(log, request, thread, plan) : start(log, request, thread, plan, canQueue)));
+  if (!runId) return sendQuestion(log, request);
+  // An app can let replaced runs finish. A request is repeated if the first one has failed here.
+  if (asking?.onBusy === "interrupt" && (plan.replaces || plan.repeats || editsQueue)) await cancelAhead(log, { runId, threadId: chatId }, signal);
   return runId;
 }
 
-/**
- * cancelReplaced cancels the runs that an edit replaces, unless the app lets them finish.
- * @param {Client} log
- * @param {ChatRequest} request
- * @param {string} runId of the edit
- */
-async function cancelReplaced(log, { chatId, asking, signal }, runId) {
-  if (asking?.onBusy === "interrupt") await cancelAhead(log, { runId, threadId: chatId }, signal);
+/** @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan) => Promise<string | undefined>} */
+function editQueued(log, request, thread, { unqueued }) {
+  const last = request.messages.at(-1), [{ messages }] = unqueued, kept = messages.slice(0, messages.findIndex(({ id }) => id === last.id));
+  return unqueue(thread, unqueued, {
+    ask: (place) => ask(log, request, { messages: [...kept, fromQuestion(last)] }, place),
+    cancel: (runId) => cancel(log, runId, request.signal),
+  });
+}
+
+/** @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>} */
+async function start(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
+  const { asking, shown = [] } = request, row = before.at(-1);
+  const { messages, place } = await parent.to([...before, ...added]);
+  messages.splice(place ? -1 : 0, 0, ...results);
+  if (row?.role === "assistant" && !parent.logged.includes(row)) messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, row), thread));
+  const appended = canQueue && !replaces ? { onBusy: /** @type {const} */ ("enqueue") } : placeAfter(parent.branch);
+  return ask(log, request, { messages, resume: cancelsOf(dismissed) }, { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) });
 }
 
 /**
@@ -169,9 +170,7 @@ async function sendDecisions(log, request) {
   const thread = await readThread(log._nodes, log._tenant.inCluster(request.chatId));
   const [run] = thread.runs;
   if (run && !run.ended) return reply;
-  const branch = await branchOf(log, request, thread);
-  const rewrite = new Rewrite(log._nodes, thread, branch);
-  const edited = await request.edit(rewrite.logged, thread, rewrite);
+  const { parent: rewrite, before: edited, replaces } = await planFor(log, request, thread), { branch } = rewrite;
   const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
   const again = withoutOldApprovals(edited, answer, thread);
   if (again) {
@@ -180,7 +179,7 @@ async function sendDecisions(log, request) {
   }
   const continues = rewrite.logged.at(-1)?.id === answer.id;
   const input = continues ? await continuation(log, run, branch, rewrite.logged.at(-1), answer) : undefined;
-  const isEdited = edited.length !== rewrite.logged.length || edited.some((message, i) => message !== rewrite.logged[i]);
+  const isEdited = replaces || edited.length > rewrite.logged.length;
   const sendsEdits = isEdited && edited.at(-1)?.id === answer.id && (input || !continues);
   if (sendsEdits && input?.resume?.some(({ payload }) => payload?.approved === true)) {
     throw new TypeError("chatTransport: an approval cannot be sent together with changes of setMessages. Undo the changes, or reload the chat");
@@ -236,7 +235,7 @@ function resumeOf({ interrupts }, parts) {
  */
 async function continuation(log, run, branch, logged, answer) {
   const resume = resumeOf(branch, answer.parts);
-  const messages = outputsOf(logged, answer);
+  const messages = outputsIn([answer], logged);
   if (messages.length > 0 || resume?.some(({ status }) => status === "resolved")) return { messages, resume };
   if (!endsWithResults(logged) || !endsWithResults(answer) || callsOf(answer).length !== callsOf(logged).length) return undefined;
   // If the model had nothing more to say, `sendAutomaticallyWhen` would ask it again for ever.
@@ -245,12 +244,13 @@ async function continuation(log, run, branch, logged, answer) {
 }
 
 /**
- * outputsOf returns the tool messages for the open calls that the page has answered.
- * @param {{ parts: any[] }} logged the answer in the log
- * @param {{ parts: any[] }} answer of the page
+ * outputsIn returns the tool messages for the open calls that the page has answered.
+ * @param {any[]} shown the messages of the page
+ * @param {any} logged an answer
+ * @returns {any[]}
  */
-const outputsOf = (logged, answer) => logged.parts.flatMap((part) => {
-  const output = part.state === "input-available" && sameCall(answer.parts, part);
+const outputsIn = (shown, logged) => logged.parts.flatMap((/** @type {any} */ part) => {
+  const output = part.state === "input-available" && sameCall(shown.findLast(({ id }) => id === logged.id)?.parts ?? [], part);
   return output?.state === "output-available" || output?.state === "output-error" ? resultOf({ ...output, toolCallId: part.toolCallId }) : [];
 });
 

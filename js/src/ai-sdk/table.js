@@ -8,9 +8,9 @@
 //   - A purged reply comes back as the app has saved it, so the model gets its redacted form.
 import { inputLimit } from "../client/input-files.js";
 import { otherBranches } from "../cluster/branches.js";
+import { wasDeleted } from "../cluster/deleted.js";
 import { readBranch } from "../cluster/history.js";
 import { summaryType } from "../events.js";
-import { wasDeleted } from "./deleted.js";
 import { fromUIMessage } from "./from-ui.js";
 import { answerId, sourcedMessages, toUIMessages } from "./ui-messages.js";
 /** @import { Nodes, Thread } from "../types.js" */

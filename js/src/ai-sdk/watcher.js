@@ -1,10 +1,10 @@
+import { wasDeleted } from "../cluster/deleted.js";
 import { fallback, hasCode } from "../error.js";
 import { copiesOf } from "../cluster/copies.js";
 import { readThread } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { follow } from "../cluster/tail.js";
 import { isHidden, onVisibilityChange } from "../platform/visibility.js";
-import { wasDeleted } from "./deleted.js";
 import { Given } from "./edits.js";
 import { Loaded } from "./loaded.js";
 import { eventAt, replyOf } from "./request.js";

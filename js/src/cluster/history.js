@@ -1,4 +1,5 @@
 // The history of a branch: a run and the runs that it follows. All ids are those of the cluster.
+import { asSent } from "../conversation/call-ids.js";
 import { decisionsIn, isApprovedBy } from "../conversation/questions.js";
 import { hasCode } from "../error.js";
 import { hasSummary, isStepRecord } from "../events.js";
@@ -16,9 +17,6 @@ import { isTransient, runPath, threadPath } from "./nodes.js";
  * @typedef {{ runId: string, messageId: string }} StoredSummary the result of a summary's step. A retry finds that of the failed run
  * @typedef {{ messages: Json[], before: string }} NextSummary what a summary must cover
  */
-
-/** asSent returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before. @param {string} id */
-export const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
 
 /**
  * withNewestAnswers returns a history without the denials that a run overrules. The run with the "no" has stored them and has

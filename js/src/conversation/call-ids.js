@@ -1,8 +1,10 @@
-import { asSent } from "../cluster/history.js";
 import { digest } from "../platform/digest.js";
 
 /** An id inside an event has at most 1,024 bytes. Those of results and questions add something to the id of their call. */
 const mostBytes = 1000;
+
+/** asSent returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before. @param {string} id */
+export const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
 
 /**
  * shortIdOf returns what the log and the framework get for an id that is too long, or else nothing. LiteLLM puts the thought

@@ -39,8 +39,7 @@
 //     calls, without a record
 //   - `history:results`: the log position up to which a history takes results for the calls of earlier runs
 //   - `denial:CALL`: a stored denial
-import { asSent } from "../cluster/history.js";
-import { shortIdOf } from "../conversation/call-ids.js";
+import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { canonical, isObject } from "../json.js";
 import { isUnfinished } from "./background.js";
 import { throwErrorIn, unanswered, understood } from "./failure.js";

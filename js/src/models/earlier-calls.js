@@ -1,6 +1,5 @@
 // A run can end before the tool of a call has run, usually to ask for an approval. A later run then gives that call its result.
-import { asSent } from "../cluster/history.js";
-import { shortIdOf } from "../conversation/call-ids.js";
+import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { refuses } from "../conversation/questions.js";
 import { fallback } from "../error.js";
 import { resultEvent } from "../events.js";

@@ -1,6 +1,5 @@
 // Tools of libraries that know nothing of runlog. Not all of them tell a tool the id of its call.
-import { asSent } from "../cluster/history.js";
-import { shortIdOf } from "../conversation/call-ids.js";
+import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { approves, refuses } from "../conversation/questions.js";
 import { RunlogError } from "../error.js";
 import { interruptedResult } from "../events.js";

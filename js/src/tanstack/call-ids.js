@@ -1,5 +1,4 @@
-import { asSent } from "../cluster/history.js";
-import { numberedCalls, shortIdOf } from "../conversation/call-ids.js";
+import { asSent, numberedCalls, shortIdOf } from "../conversation/call-ids.js";
 
 /** The member of a call's metadata with an id that is too long for the log. */
 const original = "runlog.callId";

@@ -1,5 +1,6 @@
-import { asSent, readThread } from "../cluster/history.js";
+import { readThread } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
+import { asSent } from "../conversation/call-ids.js";
 import { withJsonArguments } from "./chunks.js";
 /** @import { Client, RunInfo } from "../types.js" */
 

@@ -1,6 +1,6 @@
-import { copiesOf } from "../cluster/copies.js";
-import { follow } from "../cluster/tail.js";
 import { hasCode } from "../error.js";
+import { copiesOf } from "./copies.js";
+import { follow } from "./tail.js";
 /** @import { Nodes, Thread } from "../types.js" */
 
 /** A cursor begins with the number of its run, and deleted runs keep their numbers. @param {string} cursor */
