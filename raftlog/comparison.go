@@ -88,7 +88,7 @@ func (c *comparison) compare(ctx context.Context, index uint64) agreement {
 		asked.Go(func() {
 			var reply StateHashReply
 			// A node of an older version does not know this question. It counts as a node that did not answer.
-			if err := c.questions.Ask(ctx, s.Address, "StateHash", &StateHashArgs{index}, &reply); err != nil || !reply.Known {
+			if err := c.questions.Ask(ctx, s.Address, "StateHash", &StateHashArgs{index}, &reply); err != nil || !reply.countsFor(s.ID) {
 				return
 			}
 			mu.Lock()
@@ -184,6 +184,13 @@ type StateHashArgs struct{ Index uint64 }
 type StateHashReply struct {
 	Known bool
 	Hash  uint64
+	// NodeID is the node that answers. Older versions name it only in the greeting of the connection.
+	NodeID string
+}
+
+// countsFor reports whether the reply has the hash of that member. One hash must not count twice.
+func (r *StateHashReply) countsFor(member raft.ServerID) bool {
+	return r.Known && (r.NodeID == "" || r.NodeID == string(member))
 }
 
 // StateHash answers the comparison of another node.
@@ -191,6 +198,7 @@ func (s *service) StateHash(args *StateHashArgs, reply *StateHashReply) error {
 	if err := s.n.started(); err != nil {
 		return err
 	}
+	reply.NodeID = s.n.cfg.NodeID
 	reply.Hash, reply.Known = s.n.state.StateHashAt(args.Index)
 	return nil
 }

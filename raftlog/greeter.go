@@ -146,13 +146,39 @@ func (g *greeter) greeted(theirs *Greeting) error {
 	return g.admits(theirs)
 }
 
-// greet sends the greeting on a new connection of the internal RPC.
-func (g *greeter) greet(call peer.Call) error {
-	mine, theirs := g.greeting(), Greeting{}
-	if err := call("Hello", &mine, &theirs); err != nil {
+// checkAnswer checks the other end of a connection that this node has opened, for Raft or for the internal RPC.
+func (g *greeter) checkAnswer(addr raft.ServerAddress, c net.Conn, theirs *Greeting) error {
+	if err := checkCertificate(c, theirs); err != nil {
 		return err
 	}
-	return g.greeted(&theirs)
+	if err := g.CheckCalled(addr, theirs.NodeID); err != nil {
+		return err
+	}
+	return g.greeted(theirs)
+}
+
+// CheckCalled returns an error if another node answers at the address of a member, as it does while a name is stale. Its
+// answers would count as those of the member. And the connection would outlast the stale name.
+func (g *greeter) CheckCalled(addr raft.ServerAddress, id string) error {
+	conf, opened := g.members()
+	if !opened {
+		return errors.New("this node does not know its members yet")
+	}
+	for _, s := range conf.Servers {
+		if s.Address == addr && string(s.ID) != id {
+			return fmt.Errorf("the node at %s is %s, not %s", addr, id, s.ID)
+		}
+	}
+	return nil
+}
+
+// Greet sends the greeting on a new connection of the internal RPC. It implements [peer.Greeter].
+func (g *greeter) Greet(addr raft.ServerAddress, c net.Conn, call peer.Call) (id string, err error) {
+	mine, theirs := g.greeting(), Greeting{}
+	if err := call("Hello", &mine, &theirs); err != nil {
+		return "", err
+	}
+	return theirs.NodeID, g.checkAnswer(addr, c, &theirs)
 }
 
 // Hello answers a greeting.

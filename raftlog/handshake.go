@@ -9,8 +9,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
@@ -36,13 +34,7 @@ func (h handshake) Open(c net.Conn) error {
 		err = readGreeting(c, theirs)
 	}
 	if err == nil {
-		err = checkCertificate(c, theirs)
-	}
-	if err == nil {
-		err = h.greeter.greeted(theirs)
-	}
-	if err == nil {
-		err = h.checkCalled(transport.AddressOf(c), theirs)
+		err = h.greeter.checkAnswer(transport.AddressOf(c), c, theirs)
 	}
 	if err == nil {
 		err = c.SetDeadline(time.Time{})
@@ -87,18 +79,6 @@ func (h handshake) mixesClusters(mine, theirs *Greeting) bool {
 		return !mine.Known
 	}
 	return theirs.Newcomer && h.newcomer.expected.Load()
-}
-
-// checkCalled returns an error if another node answers at the address of a member. Raft would count its votes and its
-// acknowledgements as those of the member.
-func (h handshake) checkCalled(addr raft.ServerAddress, theirs *Greeting) error {
-	conf, _ := h.greeter.members()
-	for _, s := range conf.Servers {
-		if s.Address == addr && string(s.ID) != theirs.NodeID {
-			return fmt.Errorf("the node at %s is %s, not %s", addr, theirs.NodeID, s.ID)
-		}
-	}
-	return nil
 }
 
 // checkCertificate returns an error if the certificate of the connection names another node than the greeting.

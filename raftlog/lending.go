@@ -138,21 +138,31 @@ func (l *Lenders) greet(call peer.Call) error {
 	return nil
 }
 
+// call closes the connection after an error, so that a stale name is looked up again. It does not compare ids: every member
+// can lend, and this node's list of them can be out of date.
+func (l *Lenders) call(ctx context.Context, addr raft.ServerAddress, method string, args, reply any) error {
+	err := l.peers.Call(ctx, addr, method, args, reply)
+	if err != nil {
+		l.peers.Drop(addr)
+	}
+	return err
+}
+
 // LogEnd implements repair.Lenders.
 func (l *Lenders) LogEnd(ctx context.Context, addr raft.ServerAddress) (uint64, error) {
 	var reply LogEndReply
-	err := l.peers.Call(ctx, addr, "LogEnd", &Empty{}, &reply)
+	err := l.call(ctx, addr, "LogEnd", &Empty{}, &reply)
 	return reply.Index, err
 }
 
 // OpenCopy implements repair.Lenders.
 func (l *Lenders) OpenCopy(ctx context.Context, addr raft.ServerAddress, to string, atLeast uint64) (c repair.Copy, err error) {
-	err = l.peers.Call(ctx, addr, "OpenCopy", &CopyArgs{to, atLeast}, &c)
+	err = l.call(ctx, addr, "OpenCopy", &CopyArgs{to, atLeast}, &c)
 	return c, err
 }
 
 // ReadCopy implements repair.Lenders.
 func (l *Lenders) ReadCopy(ctx context.Context, addr raft.ServerAddress, id uint64, offset int64) (p repair.Piece, err error) {
-	err = l.peers.Call(ctx, addr, "ReadCopy", &PieceArgs{id, offset}, &p)
+	err = l.call(ctx, addr, "ReadCopy", &PieceArgs{id, offset}, &p)
 	return p, err
 }

@@ -102,7 +102,7 @@ func (m *metrics) register(reg prometheus.Registerer, n *Node) error {
 	gauge := func(name, help string, f func() float64) {
 		m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: metricsPrefix + name, Help: help}, f))
 	}
-	m.all = append(m.all, backlogMetrics{n.lessor})
+	m.all = append(m.all, backlogMetrics{n.lessor}, n.rollCall)
 	gauge("term", "Raft's term.", func() float64 { return float64(n.raft.CurrentTerm()) })
 	gauge("commit_index", "Last log entry that is committed, as far as this node knows.", func() float64 { return float64(n.raft.CommitIndex()) })
 	gauge("applied_index", "Last log entry that the state includes.", func() float64 { return float64(n.state.Applied()) })

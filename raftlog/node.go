@@ -78,6 +78,7 @@ type Node struct {
 	rivalry    *rivalry
 	space      *space
 	comparison *comparison
+	rollCall   *rollCall
 	eraser     *eraser
 
 	failure *failure
@@ -141,7 +142,8 @@ func Open(cfg Config) (n *Node, err error) {
 		}
 	}
 	n.greeter.dial = n.network.DialPeer
-	n.proposals, n.questions = peer.NewClient(n.network.DialPeer, n.greeter.greet), peer.NewClient(n.network.DialPeer, n.greeter.greet)
+	n.proposals = peer.NewCheckingClient(n.network.DialPeer, n.greeter)
+	n.questions = peer.NewCheckingClient(n.network.DialPeer, n.greeter)
 	n.survey = &survey{self: n.id, status: n.Status, questions: n.questions}
 	if n.server, err = peer.ServeEach(n.network.Peers(), (&service{n}).on); err != nil {
 		return n, err

@@ -70,6 +70,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	n.comparison = &comparison{
 		self: cfg.NodeID, raft: n.raft, state: n.state, questions: n.questions, failStop: n.failStop, logger: n.logger,
 	}
+	n.rollCall = &rollCall{raft: n.raft, survey: n.survey}
 	scrubber := &scrubber{interval: cfg.ScrubInterval, log: n.guard, state: n.state, metrics: n.metrics, logger: n.logger}
 	files := &fileWatch{ending: n.ending, log: n.stores.Log, raft: n.raft, pauses: pauses, failStop: n.failStop}
 
@@ -106,7 +107,7 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 	return []func(context.Context){
 		n.leadership.run, n.failover.Run, n.contact.Run, n.succession.Run, n.lessor.run, expiry.run, n.space.run, compactor.run,
 		n.comparison.run, scrubber.run, autopilot.run, n.eraser.run, n.staleness.run, n.newcomer.run, n.rivalry.run, files.run,
-		func(ctx context.Context) { every(ctx, healEvery, n.healTwins) },
+		n.rollCall.run, func(ctx context.Context) { every(ctx, healEvery, n.healTwins) },
 	}
 }
 

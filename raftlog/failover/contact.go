@@ -126,6 +126,7 @@ func (c *Contact) call(ctx context.Context, leader Leader, addr raft.ServerAddre
 			return err
 		}
 		if status.NodeID != string(leader.ID) {
+			client.Drop(addr) // the client checks only stored addresses, and a leader can advertise another one
 			return fmt.Errorf("node %s answers there", status.NodeID)
 		}
 	}

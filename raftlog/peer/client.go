@@ -22,19 +22,43 @@ type Call func(method string, args, reply any) error
 
 // Client calls other nodes, with one connection to each. Its methods can be called from any goroutine.
 type Client struct {
-	dial  func(context.Context, raft.ServerAddress) (net.Conn, error)
-	hello func(Call) error
+	dial    func(context.Context, raft.ServerAddress) (net.Conn, error)
+	greeter Greeter
 
 	mu     sync.Mutex
 	byAddr map[raft.ServerAddress]*node
 	closed error // why calls are rejected. nil: they are not
 }
 
-// NewClient returns a client without connections. dial opens one to the node with the Raft address addr. hello is
-// called first on each new connection and can make calls on it. If it returns an error, the connection is closed.
-func NewClient(dial func(context.Context, raft.ServerAddress) (net.Conn, error), hello func(call Call) error) *Client {
-	return &Client{dial: dial, hello: hello, byAddr: make(map[raft.ServerAddress]*node)}
+// Greeter decides with whom a [Client] talks. An error of either method closes the connection.
+type Greeter interface {
+	// Greet makes the first calls on a new connection to addr, and returns the id of the node that answers.
+	Greet(addr raft.ServerAddress, c net.Conn, call Call) (id string, err error)
+	// CheckCalled comes before each later call, because an address can get another owner while its connection is open.
+	CheckCalled(addr raft.ServerAddress, id string) error
 }
+
+// NewCheckingClient returns a client without connections. dial opens one to the node with the Raft address addr.
+func NewCheckingClient(dial func(context.Context, raft.ServerAddress) (net.Conn, error), greeter Greeter) *Client {
+	return &Client{dial: dial, greeter: greeter, byAddr: make(map[raft.ServerAddress]*node)}
+}
+
+// NewClient returns a client that talks with whichever node answers. hello is called first on each new connection and can
+// make calls on it. If it returns an error, the connection is closed.
+func NewClient(dial func(context.Context, raft.ServerAddress) (net.Conn, error), hello func(call Call) error) *Client {
+	return NewCheckingClient(dial, anyNode(hello))
+}
+
+// anyNode is the [Greeter] of [NewClient].
+type anyNode func(Call) error
+
+// Greet implements Greeter.
+func (hello anyNode) Greet(_ raft.ServerAddress, _ net.Conn, call Call) (string, error) {
+	return "", hello(call)
+}
+
+// CheckCalled implements Greeter.
+func (anyNode) CheckCalled(raft.ServerAddress, string) error { return nil }
 
 type node struct {
 	// busy is the lock of conn, and is held during dialling. It is a channel, so that a call can stop waiting for it.
@@ -46,6 +70,7 @@ type node struct {
 type conn struct {
 	net.Conn
 	client *rpc.Client
+	nodeID string      // of the other end
 	ended  atomic.Bool // the next call needs a new connection
 }
 
@@ -145,7 +170,7 @@ func (c *Client) connect(ctx context.Context, addr raft.ServerAddress) (*conn, e
 		return nil, ctx.Err()
 	}
 	if have := n.conn; have != nil {
-		if !have.ended.Load() {
+		if !have.ended.Load() && c.greeter.CheckCalled(addr, have.nodeID) == nil {
 			return have, nil
 		}
 		have.client.Close()
@@ -168,7 +193,7 @@ func (c *Client) connect(ctx context.Context, addr raft.ServerAddress) (*conn, e
 // openTimeout limits how long it takes to connect to another node and to greet it.
 const openTimeout = 2 * time.Second
 
-// open opens a connection and calls hello.
+// open opens a connection and greets the other node.
 func (c *Client) open(ctx context.Context, addr raft.ServerAddress) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
@@ -177,10 +202,11 @@ func (c *Client) open(ctx context.Context, addr raft.ServerAddress) (*conn, erro
 		return nil, err
 	}
 	fresh := &conn{Conn: raw}
-	// If hello gets no answer, this ends it.
+	// If the greeting gets no answer, this ends it.
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	fresh.client = rpc.NewClient(fresh)
-	err = c.hello(func(method string, args, reply any) error { return fresh.client.Call(service+"."+method, args, reply) })
+	call := func(method string, args, reply any) error { return fresh.client.Call(service+"."+method, args, reply) }
+	fresh.nodeID, err = c.greeter.Greet(addr, raw, call)
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}

@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -19,6 +20,7 @@ import (
 type Fabric struct {
 	mu    sync.Mutex
 	nodes map[raft.ServerAddress]*pipes.Listener
+	names map[raft.ServerAddress]raft.ServerAddress // see Point
 	cut   map[link]bool
 	conns map[link][]*lossyConn // one end of each connection since the link was last cut
 	loses atomic.Value          // see Lose
@@ -31,7 +33,10 @@ func between(a, b raft.ServerAddress) link { return link{min(a, b), max(a, b)} }
 
 // New returns a fabric without nodes. All links work.
 func New() *Fabric {
-	return &Fabric{nodes: map[raft.ServerAddress]*pipes.Listener{}, cut: map[link]bool{}, conns: map[link][]*lossyConn{}}
+	return &Fabric{
+		nodes: map[raft.ServerAddress]*pipes.Listener{}, names: map[raft.ServerAddress]raft.ServerAddress{},
+		cut: map[link]bool{}, conns: map[link][]*lossyConn{},
+	}
 }
 
 // Join adds a node, and returns its network. It replaces an earlier node with the same address.
@@ -43,20 +48,35 @@ func (f *Fabric) Join(addr raft.ServerAddress) *transport.TCP {
 	connect := func(ctx context.Context, to string) (net.Conn, error) {
 		return f.connect(ctx, addr, raft.ServerAddress(to))
 	}
-	return transport.Over(l, connect, trusting{}, slog.New(slog.DiscardHandler))
+	return transport.Over(l, connect, byAddress{}, slog.New(slog.DiscardHandler))
 }
 
-// trusting is a handshake that accepts every node.
-type trusting struct{}
+// byAddress stands for the handshake of Raft's connections. It checks only that the called node answers.
+type byAddress struct{}
 
-func (trusting) Open(net.Conn) error   { return nil }
-func (trusting) Accept(net.Conn) error { return nil }
+func (byAddress) Open(c net.Conn) error {
+	if c.RemoteAddr().String() != string(transport.AddressOf(c)) {
+		c.Close()
+		return errors.New("another node answers")
+	}
+	return nil
+}
+
+func (byAddress) Accept(net.Conn) error { return nil }
+
+// Point lets new connections to an address reach another node, as a stale name does. Open connections stay.
+func (f *Fabric) Point(addr, node raft.ServerAddress) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.names[addr] = node
+}
 
 var errNoRoute = errors.New("no route")
 
 // connect opens a connection between two nodes.
 func (f *Fabric) connect(ctx context.Context, from, to raft.ServerAddress) (net.Conn, error) {
 	f.mu.Lock()
+	to = cmp.Or(f.names[to], to)
 	l, over := f.nodes[to], between(from, to)
 	cut := f.cut[over]
 	f.mu.Unlock()

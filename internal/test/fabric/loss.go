@@ -61,3 +61,6 @@ func (c *lossyConn) Read(p []byte) (int, error) {
 		c.lostRead.Store(true)
 	}
 }
+
+// RemoteAddr names the node that the connection has reached.
+func (c *lossyConn) RemoteAddr() net.Addr { return &net.UnixAddr{Name: string(c.other)} }

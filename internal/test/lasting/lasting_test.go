@@ -100,10 +100,40 @@ type fault func(w *ward, i int) (heal func())
 // losing drops some of the packets from and to the sick node.
 func losing(which func(p fabric.Packet, sick raft.ServerAddress) bool) fault {
 	return func(w *ward, i int) func() {
-		sick := raft.ServerAddress(fmt.Sprint("n", i+1))
+		sick := address(i)
 		w.Fabric.Lose(func(p fabric.Packet) bool { return (p.From == sick || p.To == sick) && which(p, sick) })
 		return func() { w.Fabric.Lose(nil) }
 	}
+}
+
+func address(i int) raft.ServerAddress { return raft.ServerAddress(fmt.Sprint("n", i%3+1)) }
+
+// misleading lets the names of some nodes lead to others, and breaks their connections, as new pods do. The numbers count from the
+// sick node. The connections that open meanwhile outlast the fault.
+func misleading(names map[int]int) fault {
+	return func(w *ward, i int) func() {
+		for name, node := range names {
+			w.Fabric.Point(address(i+name), address(i+node))
+			w.Fabric.Isolate(address(i + name))
+			w.Fabric.Heal(address(i + name))
+		}
+		return func() {
+			for name := range names {
+				w.Fabric.Point(address(i+name), address(i+name))
+			}
+		}
+	}
+}
+
+// connected reports whether each node gets answers from all members.
+func (w *ward) connected() bool {
+	for i := range w.URLs() {
+		view, err := w.Node(i).Cluster(context.Background())
+		if err != nil || slices.ContainsFunc(view.Nodes, func(n raftlog.NodeStatus) bool { return n.Role == raftlog.RoleUnreachable }) {
+			return false
+		}
+	}
+	return true
 }
 
 const mtu = 1400
@@ -119,6 +149,7 @@ var faults = map[string]fault{
 	"large packets":     losing(func(p fabric.Packet, _ raft.ServerAddress) bool { return p.Bytes > mtu }),
 	"large packets out": losing(func(p fabric.Packet, sick raft.ServerAddress) bool { return p.Bytes > mtu && p.From == sick }),
 	"large packets in":  losing(func(p fabric.Packet, sick raft.ServerAddress) bool { return p.Bytes > mtu && p.To == sick }),
+	"stale name":        misleading(map[int]int{0: 1}),
 	"slow disk": func(w *ward, i int) func() {
 		w.disks[i].slow.Store(true)
 		return func() { w.disks[i].slow.Store(false) }
@@ -152,7 +183,30 @@ func testFaults(t *testing.T, choose func(*ward) int) {
 				if name == "down" && w.exports.Load() == 0 {
 					t.Error("the node has needed no snapshot, so the test says nothing about exports")
 				}
+				await.Until(t, "all nodes reach each other", w.connected)
 				await.Until(t, "the node is ready", func() bool { return w.Send(sick, "GET", "/readyz", "").Status == 200 })
+			})
+		})
+	}
+}
+
+// While the names of two nodes are wrong, there may be no quorum. The nodes must heal when the names are right again.
+func TestSwappedAddresses(t *testing.T) {
+	for name, names := range map[string]map[int]int{
+		"the followers": {1: 2, 2: 1}, "the leader and a follower": {0: 1, 1: 0}, "all nodes": {0: 1, 1: 2, 2: 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWard(t, func(t *testing.T, w *ward) {
+				users := w.users(t, 0, time.Second)
+				refreshNames := misleading(names)(w, w.Leader())
+				await.Pass(30 * time.Second)
+				refreshNames()
+				users.RequireService(40 * time.Second)
+				if !w.connected() {
+					t.Error("a node still calls the wrong one")
+				}
+				users.Stop()
+				w.RequireSameState()
 			})
 		})
 	}

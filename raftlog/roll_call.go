@@ -1,0 +1,57 @@
+package raftlog
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// rollCallEvery is how often a node asks which members answer.
+const rollCallEvery = 5 * time.Second
+
+// rollCall exports which members do not answer this node. Prometheus cannot see that itself: it drops the target of a pod that
+// is missing.
+type rollCall struct {
+	raft   *raft.Raft
+	survey *survey
+
+	mu     sync.Mutex
+	absent map[raft.ServerID]bool // at the last call
+}
+
+var memberUnreachable = prometheus.NewDesc(metricsPrefix+"member_unreachable", "1 while that member does not answer this node.", []string{"member"}, nil)
+
+// run asks the members until ctx ends. So a scrape waits for no other node.
+func (r *rollCall) run(ctx context.Context) {
+	every(ctx, rollCallEvery, func() {
+		members, absent := r.members(), map[raft.ServerID]bool{}
+		for i, reply := range r.survey.ask(ctx, members) {
+			absent[members[i].ID] = reply.status == nil
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.absent = absent
+	})
+}
+
+func (r *rollCall) members() []raft.Server { return r.raft.GetConfiguration().Configuration().Servers }
+
+// Describe implements prometheus.Collector.
+func (r *rollCall) Describe(out chan<- *prometheus.Desc) { out <- memberUnreachable }
+
+// Collect implements prometheus.Collector.
+func (r *rollCall) Collect(out chan<- prometheus.Metric) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, member := range r.members() {
+		value := 0.0
+		if r.absent[member.ID] {
+			value = 1
+		}
+		out <- prometheus.MustNewConstMetric(memberUnreachable, prometheus.GaugeValue, value, strings.ToValidUTF8(string(member.ID), "?"))
+	}
+}
