@@ -60,6 +60,24 @@ func TestMetricsOfAlarmsAndDashboardExist(t *testing.T) {
 	}
 }
 
+// In Kubernetes, the nodes share their job with other pods. These have the metrics of a process, too.
+func TestDashboardShowsNoOtherPods(t *testing.T) {
+	t.Parallel()
+	board, err := os.ReadFile("../packaging/monitoring/grafana.json")
+	selectors := regexp.MustCompile(`\w+\{job=[^}]*\}`).FindAllString(string(board), -1)
+	if err != nil || len(selectors) < 20 {
+		t.Fatalf("the dashboard has %d selectors: %v", len(selectors), err)
+	}
+	for _, selector := range selectors {
+		if !strings.HasPrefix(selector, "runlog_") && !strings.Contains(selector, "$instance") {
+			t.Errorf("%s selects every pod of the job", selector)
+		}
+	}
+	if strings.Contains(string(board), `"allValue"`) {
+		t.Error("$instance must list the nodes, and be no wildcard")
+	}
+}
+
 // getFromNewNode returns the bodies of the paths, one after the other.
 func getFromNewNode(t *testing.T, paths ...string) (bodies []byte) {
 	t.Helper()

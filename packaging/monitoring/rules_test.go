@@ -20,19 +20,21 @@ import (
 
 const docs = "../../docs"
 
+func loadRules(t *testing.T) []rulefmt.Rule {
+	t.Helper()
+	groups, errs := rulefmt.ParseFile(docs+"/howto/alarms/rules.yml", false, model.UTF8Validation, parser.NewParser(parser.Options{}), slog.New(slog.DiscardHandler))
+	if len(errs) > 0 {
+		t.Fatal(errs)
+	}
+	return groups.Groups[0].Rules
+}
+
 // TestRules: Prometheus accepts the rules, and the link of each alarm leads to its page on a node that is up.
 func TestRules(t *testing.T) {
-	groups, errs := rulefmt.ParseFile(docs+"/howto/alarms/rules.yml", false, model.UTF8Validation, parser.NewParser(parser.Options{}), slog.New(slog.DiscardHandler))
-	for _, err := range errs {
-		t.Error(err)
-	}
-	if len(errs) > 0 {
-		return
-	}
 	query := func(context.Context, string, time.Time) (promql.Vector, error) {
 		return promql.Vector{{Metric: labels.FromStrings("instance", "n2:4437"), F: 1}}, nil
 	}
-	for _, r := range groups.Groups[0].Rules {
+	for _, r := range loadRules(t) {
 		link, err := template.NewTemplateExpander(t.Context(), r.Annotations["runbook_url"], r.Alert, nil, 0, query, new(url.URL), nil).Expand()
 		if err != nil {
 			t.Errorf("%s: %v", r.Alert, err)
