@@ -3319,7 +3319,8 @@ components:
         generation. bad_ack has stream, reason. too_many_subscriptions has what, limit. changes_gone has from, first,
         tail. unauthenticated has reason: missing, invalid or expired. forbidden has needs: the missing grant, or key if
         a ticket is not enough. It has member if only that field of the request is rejected. origin_refused has header. bad_request has in, name. archive_mismatch has node.
-        precondition_failed has excluded if If-None-Match is the cause.
+        precondition_failed has excluded if If-None-Match is the cause. node_refused has unreachable if the leader and the node
+        cannot reach each other, so that a later request can succeed.
       properties:
         type: {type: string, pattern: "^urn:runlog:problem:"}
         title: {type: string}

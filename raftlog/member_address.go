@@ -50,7 +50,7 @@ func (m *membership) checkWayBack(ctx context.Context, conf raft.Configuration, 
 		return refused("node %s cannot reach node %s at %s, the address that the cluster has stored. Restart node %[2]s with --join instead of --bootstrap, "+
 			"so that the cluster stores %[4]s", spec.ID, m.self, self.Address, m.address)
 	}
-	return refused("node %s cannot reach node %s at %s. Check the firewall, or restart node %[2]s with a --raft or --advertise-raft that other machines can reach",
+	return unreachable("node %s cannot reach node %s at %s. Check the firewall, or restart node %[2]s with a --raft or --advertise-raft that other machines can reach",
 		spec.ID, m.self, self.Address)
 }
 

@@ -40,11 +40,27 @@ func refused(format string, args ...any) error {
 	return &MembershipError{MemberRefused, fmt.Sprintf(format, args...)}
 }
 
+// unreachableError is a refusal that the network has caused. It can pass, for example when a name is no longer stale.
+type unreachableError struct{ *MembershipError }
+
+func unreachable(format string, args ...any) error {
+	return unreachableError{&MembershipError{MemberRefused, fmt.Sprintf(format, args...)}}
+}
+
+// Unwrap returns the refusal.
+func (e unreachableError) Unwrap() error { return e.MembershipError }
+
+// Problem returns the code and the fields for the HTTP API.
+func (e unreachableError) Problem() (code string, fields any) {
+	return e.Code, map[string]bool{"unreachable": true}
+}
+
 // MemberReply answers AddNode and RemoveNode. If it has no code and Done is false, another node is or becomes the
 // leader.
 type MemberReply struct {
 	Code, Reason string
 	Done         bool
+	Unreachable  bool // the network has caused the refusal
 }
 
 // NodeID is a node's id as an argument of the internal RPC.
@@ -126,6 +142,8 @@ func (m *membership) changeOnce(ctx context.Context, method string, args any, he
 		return err
 	}
 	switch {
+	case reply.Unreachable:
+		return unreachable("%s", reply.Reason)
 	case reply.Code != "":
 		return &MembershipError{reply.Code, reply.Reason}
 	case !reply.Done:
@@ -157,6 +175,7 @@ func (s *service) change(reply *MemberReply, f func(context.Context) error) erro
 		reply.Done = true
 	case errors.As(err, &refusal):
 		reply.Code, reply.Reason = refusal.Code, refusal.Reason
+		reply.Unreachable = errors.As(err, new(unreachableError))
 	default:
 		reply.Reason = err.Error()
 	}
@@ -240,15 +259,11 @@ func (m *membership) introduce(ctx context.Context, conf raft.Configuration, spe
 			return none, refused("the raft address %s is that of node %s", spec.Raft, s.ID)
 		}
 	}
-	theirs, err := m.meet(ctx, raft.ServerAddress(spec.Raft))
-	switch {
-	case errors.Is(err, ErrStranger):
-		return none, refused("node %s: %v", spec.ID, ErrStranger)
-	case err != nil:
-		return none, refused("node %s at %s: %v", spec.ID, spec.Raft, err)
-	case theirs.NodeID != spec.ID:
-		return none, refused("the node at %s is %s, not %s", spec.Raft, theirs.NodeID, spec.ID)
-	case theirs.Level < roster.Level:
+	theirs, err := m.meet(ctx, spec)
+	if err != nil {
+		return none, err
+	}
+	if theirs.Level < roster.Level {
 		return none, refused("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", spec.ID, theirs.Level, roster.Level)
 	}
 	if have, member := serverOf(conf, spec.ID); !member {
@@ -259,21 +274,25 @@ func (m *membership) introduce(ctx context.Context, conf raft.Configuration, spe
 	return event.ClusterMember{ID: spec.ID, DirID: theirs.DirID, HTTP: spec.HTTP, Voter: spec.Voter}, err
 }
 
-// meetTimeout limits how long a leader waits for the answer of a new node.
-const meetTimeout = 3 * time.Second
-
-// meet exchanges greetings with the node at addr. If addr is this node's own, it needs no connection.
-func (m *membership) meet(ctx context.Context, addr raft.ServerAddress) (Greeting, error) {
-	mine, theirs := m.greeter.greeting(), Greeting{}
+// meet exchanges greetings with the node of spec. It uses a new connection, so that a name is looked up again.
+func (m *membership) meet(ctx context.Context, spec NodeSpec) (theirs Greeting, err error) {
+	addr := raft.ServerAddress(spec.Raft)
 	if addr == m.address {
-		return mine, nil
+		theirs = m.greeter.greeting()
+	} else if theirs, err = m.greeter.meet(ctx, addr); err != nil {
+		return theirs, unreachable("node %s at %s: %v", spec.ID, addr, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, meetTimeout)
-	defer cancel()
-	if err := m.questions.Call(ctx, addr, "Hello", &mine, &theirs); err != nil {
-		return theirs, err
+	if theirs.NodeID != spec.ID {
+		m.forget(addr) // the check of the archive may have reached the wrong node, too
+		return theirs, unreachable("the node at %s is %s, not %s", addr, theirs.NodeID, spec.ID)
 	}
-	return theirs, m.greeter.greeted(&theirs)
+	switch err := m.greeter.greeted(&theirs); {
+	case errors.Is(err, ErrStranger):
+		return theirs, refused("node %s: %v", spec.ID, ErrStranger)
+	case err != nil:
+		return theirs, refused("node %s at %s: %v", spec.ID, addr, err)
+	}
+	return theirs, nil
 }
 
 // enter stores record in the roster.

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -112,8 +113,14 @@ func isForbidden(err error) bool {
 	return ok && p.Code == "forbidden"
 }
 
+// isUnreachable reports whether the leader and this node cannot reach each other. The name of a new pod can lag.
+func isUnreachable(p *client.Problem) bool {
+	var fields struct{ Unreachable bool }
+	return json.Unmarshal(p.Raw, &fields) == nil && fields.Unreachable
+}
+
 // isRefusal reports whether a node has rejected a request, and would reject it again.
 func isRefusal(err error) bool {
 	p, ok := errors.AsType[*client.Problem](err)
-	return ok && p.Status >= 400 && p.Status < 500 && p.Status != 429 && !errors.Is(err, client.ErrUnavailable)
+	return ok && p.Status >= 400 && p.Status < 500 && p.Status != 429 && !isUnreachable(p) && !errors.Is(err, client.ErrUnavailable)
 }
