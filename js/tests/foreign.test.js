@@ -204,3 +204,26 @@ it("a probe finds a silent node behind one address", async (t) => {
   await nodes.probe(1000);
   await reading;
 });
+
+it("a response may take any time, unless it is silent or its caller gives up", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  /** read gets one byte after each pause. @param {number} pauseMs @param {AbortSignal} [signal] */
+  function read(pauseMs, signal) {
+    const bytes = [...new TextEncoder().encode('{"runId":"Zoë 😀"}')];
+    /** @type {typeof globalThis.fetch} */
+    const fetch = async (_, init) => new Response(new ReadableStream({
+      pull(out) {
+        t.mock.timers.tick(pauseMs);
+        init?.signal?.throwIfAborted();
+        if (bytes.length > 0) out.enqueue(Uint8Array.from(bytes.splice(0, 1)));
+        else out.close();
+      },
+    }, { highWaterMark: 0 }));
+    return new Nodes("http://127.0.0.1", { fetch }).json("/v1/runs/r", { once: true, signal });
+  }
+  assert.deepEqual(await read(19_000), { runId: "Zoë 😀" });
+  await assert.rejects(read(21_000), /stalled/);
+  const caller = new AbortController();
+  setTimeout(() => caller.abort(new Error("too late")), 100_000);
+  await assert.rejects(read(19_000, caller.signal), /too late/);
+});

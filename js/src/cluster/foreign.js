@@ -47,11 +47,11 @@ export async function problemOf(response) {
 /**
  * jsonOf returns the JSON of a successful answer, or "" for 204. It throws a ForeignAnswer if runlog does not answer in this way.
  * @param {Answer} response
+ * @param {string} text its body
  * @param {string} path
  * @param {string} [method]
  */
-export async function jsonOf(response, path, method) {
-  const text = await response.text();
+export function jsonOf(response, text, path, method) {
   const route = path.split("?", 1)[0].slice("/v1/".length).replace(/\/[^/]*/, "/*"), wanted = members[route];
   if (response.status === 204 && (!wanted || method === "DELETE" || withoutContent.has(route))) return "";
   const value = parsed(text);

@@ -39,6 +39,8 @@ const transient = new Set([408, 429, 500, 502, 503, 504]);
 /** @param {RunlogError} failure */
 export const isTransient = ({ status = 0 }) => transient.has(status);
 
+/** A response that is silent for longer than this is dead. In a stream of events, nodes send something every 15 s. */
+export const silentMs = 20_000;
 /** If runlog has never answered a client, pages with another status mean a wrong address after this time. A deploy of a proxy is shorter. */
 const wrongAddressMs = 3000;
 /** No proxy has a limit for bodies below this size. Its 413 is then a fault like any other. */
@@ -110,10 +112,7 @@ export class Nodes {
    */
   async json(path, { json, ...init } = {}) {
     if (json !== undefined) init.body = JSON.stringify(json);
-    return this.send(path, init, async (response, attempt) => {
-      attempt.extend(timeFor(Number(response.headers.get("Content-Length") ?? 4e6)));
-      return jsonOf(response, path, init.method);
-    });
+    return this.send(path, init, async (response, attempt) => jsonOf(response, await attempt.textOf(response), path, init.method));
   }
 
   /**
@@ -350,12 +349,20 @@ class Attempt {
   }
 
   /**
-   * extend gives the node more time.
-   * @param {number} ms
+   * textOf reads a response, for as long as its bytes keep arriving.
+   * @param {Answer} response
    */
-  extend(ms) {
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.abort(new Error(`the answer was not complete within ${ms} ms`)), ms);
+  async textOf(response) {
+    const reader = response.body?.getReader?.(), decoder = new TextDecoder();
+    for (let text = ""; ; ) {
+      clearTimeout(this.#timer);
+      const ms = reader ? silentMs : timeFor(Number(response.headers.get("Content-Length") ?? 4e6));
+      this.#timer = setTimeout(() => this.abort(new Error(`the response has stalled for ${ms} ms`)), ms);
+      if (!reader) return response.text(); // the `fetch` of React Native has no streams
+      const { done, value } = await reader.read();
+      text += decoder.decode(value, { stream: !done });
+      if (done) return text;
+    }
   }
 
   /** keep lets a stream go on after `send` has returned. The caller then ends it with `abort`. */
@@ -378,7 +385,7 @@ class Attempt {
 }
 
 /**
- * timeFor returns how long a request or an answer may take. 64 kB/s are enough for large ones.
+ * timeFor returns how long a transfer may take whose progress is not visible. 64 kB/s are enough for large ones.
  * @param {number} bytes
  */
 const timeFor = (bytes, isShort = false) => Math.round((isShort ? shortMs : 15_000) + bytes / 64);

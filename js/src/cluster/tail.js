@@ -3,11 +3,9 @@ import { pause } from "../platform/pause.js";
 import { isHidden, onVisibilityChange } from "../platform/visibility.js";
 import { checkEvents } from "./foreign.js";
 import { lineGroups } from "./lines.js";
-import { runPath, threadPath } from "./nodes.js";
+import { runPath, silentMs, threadPath } from "./nodes.js";
 /** @import { Nodes } from "../types.js" */
 
-/** Nodes send something every 15 s. A connection that is silent for longer than this is dead. */
-const silentMs = 20_000;
 /** With HTTP/1.1, all tabs of a browser share six connections to a node. So a hidden tab keeps none, and asks this often. */
 const hiddenPollMs = 2000;
 

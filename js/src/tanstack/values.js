@@ -68,8 +68,7 @@ export class Values {
       const path = `${this.#path}?offset=${offsetOf(index + values.length)}`;
       const { page, last } = await this.#nodes.send(path, {}, async (response, attempt) => {
         await nextOf(response);
-        attempt.extend(300_000);
-        return { page: JSON.parse(await response.text()), last: response.headers.get("Stream-Up-To-Date") !== null };
+        return { page: JSON.parse(await attempt.textOf(response)), last: response.headers.get("Stream-Up-To-Date") !== null };
       });
       values.push(...page);
       if (last || page.length === 0) return values;
