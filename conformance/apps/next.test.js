@@ -32,10 +32,11 @@ after(async () => {
   await stage.stop();
 });
 
-/** ask logs a new user in, and sends a question. @param {string} city */
-async function ask(city) {
+/** ask logs a new user in, and sends a question. @param {string} city @param {() => void} [prepare] runs in the tab */
+async function ask(city, prepare) {
   const tab = await browser.newPage(small);
   tab.setDefaultTimeout(180_000);
+  if (prepare) await tab.addInitScript(prepare);
   await Promise.all([tab.waitForResponse(/stream$/), tab.goto(`${stage.url}/login`)]);
   await tab.getByRole("textbox").fill(city);
   await tab.keyboard.press("Enter");
@@ -78,6 +79,32 @@ test("an answer survives a reload and a kill, and its tool runs once", async () 
   await tab.getByText("Searching").waitFor();
   await endsWith(tab, "Porto", "Book the Old Mill.");
   assert.equal(stage.callsOf("/hotels/Porto").length, 1);
+});
+
+test("a tab that has lost its connection gets its whole reply, also after the chat has gone on", async () => {
+  const tab = await ask("Tomar", () => {
+    const { fetch } = globalThis;
+    globalThis.fetch = async (...request) => {
+      const response = await fetch(...request);
+      const line = new TransformStream({ start: (out) => addEventListener("offline", () => out.error(new TypeError("network error"))) });
+      return response.status === 200 ? new Response(response.body?.pipeThrough(line), response) : response;
+    };
+  });
+  (await stage.call("/hotels/Tomar")).end("Convent");
+  const model = await stage.call("/model/Tomar");
+  model.write("Take");
+  await shows(tab, "streaming", "Tomar", "Take");
+  await tab.evaluate(() => dispatchEvent(new Event("offline")));
+  await shows(tab, "error", "Tomar", "Take");
+  model.end(" the Convent.");
+  await (await tab.request.get(`${stage.url}/api/chat/${idOf(tab)}/stream`)).body(); // the reply has ended
+
+  const next = tab.request.post(`${stage.url}/api/chat`, { data: { id: idOf(tab), messages: [{ id: "other tab", role: "user", parts: [{ type: "text", text: "Beja" }] }] } });
+  (await stage.call("/hotels/Beja")).end("Tower");
+  (await stage.call("/model/Beja")).end("Book the Tower.");
+  await next;
+  await tab.getByRole("button", { name: "Reconnect" }).click();
+  await shows(tab, "ready", "Tomar", "Take the Convent.");
 });
 
 test("a deploy lets a tool finish, also after its user has left", async () => {

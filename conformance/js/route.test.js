@@ -54,7 +54,8 @@ function start(t, settings, serving) {
     newest: async () => /** @type {any} */ (await client().thread(id)).runs[0],
     /** @type {(init?: import("ai").ChatInit<any>, options?: ChatResponseOptions) => Chat} */
     page(init, options) {
-      const transport = new DefaultChatTransport({ fetch: (_, { body } = {}) => (body ? post(JSON.parse(String(body)), options) : resumeResponse(client(), id)) });
+      const resume = (/** @type {string | null} */ lacks) => resumeResponse(client(), id, lacks ? { lacks, endedWithinMs: 0 } : {});
+      const transport = new DefaultChatTransport({ fetch: (_, { body, headers } = {}) => (body ? post(JSON.parse(String(body)), options) : resume(new Headers(headers).get("x-lacks"))) });
       return new Chat({ id, transport, sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses, ...init });
     },
   };
@@ -145,6 +146,26 @@ describe("an answer", () => {
     await chat.resumeStream();
     assert.deepEqual([plain(chat.messages.slice(1)), (await app.newest()).status], [[answer?.message], "completed"]);
     assert.equal((await resumeResponse(client(), app.id, { endedWithinMs: 0 })).status, 204);
+  });
+
+  it("is replayed at any time for a page that lacks it", async (t) => {
+    const half = gate(), app = start(t, { model: inTurn(text("one"), text("two", half), text("three")) });
+    /** @param {...any} messages */
+    async function resumed(...messages) {
+      const chat = app.page({ messages });
+      await chat.resumeStream({ headers: { "x-lacks": messages.at(-1).id } });
+      return chat.error?.message ?? plain(chat.messages.slice(1));
+    }
+    await (await app.post({ message: said("a") })).text();
+    const [first] = await app.saved(1), cut = { ...said("o", "assistant"), id: first?.message.id };
+    const both = async () => assert.deepEqual([await resumed(said("a")), await resumed(said("a"), cut)], [[first?.message], [first?.message]]);
+    await both();
+    for (const id of ["b", "c"]) await (await app.post({ message: said(id) }, { onBusy: "enqueue" })).body?.cancel();
+    await both();
+    const queued = await resumeResponse(client(), app.id, { lacks: "c" });
+    half.open();
+    assert.match(await queued.text(), /three/);
+    assert.match(await resumed(said("never sent")), /not available/);
   });
 
   for (const way of ["stopChat", "stopWith"]) {

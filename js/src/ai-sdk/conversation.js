@@ -11,7 +11,7 @@ import { Loaded } from "./loaded.js";
 import { unlessDown } from "./outage.js";
 import { cancel, replyOf, send } from "./request.js";
 import { Overlap, Takes, questionsIn, replyAfter } from "./takes.js";
-import { toUIMessages } from "./ui-messages.js";
+import { answerId, toUIMessages } from "./ui-messages.js";
 /** @import { Thread } from "../types.js" */
 /** @import { Reply } from "./request.js" */
 
@@ -151,11 +151,42 @@ export class Conversation {
       const thread = await readThread(this.#log._nodes, this.threadId);
       const [run] = thread.runs;
       if (!run || (run.ended && Math.max(0, Date.now() - Number(run.endedAt)) >= endedWithinMs)) return undefined;
-      const take = (await this.takes.inNewest(thread)).at(-1);
-      if (take) return replyAfter(run.runId, take);
-      return replyOf(run.runId, toUIMessages(await this.loaded.read(thread, { at: Math.min(run.tail, 1) })));
+      return this.#newestReply(thread);
     });
     return this.#request(begun, signal, { given, replays: true, isShown: joining !== undefined });
+  }
+
+  /**
+   * replay streams a reply of any age from its start.
+   * @param {Thread} thread
+   * @param {string} id of the reply, or of its user message
+   */
+  replay(thread, id) {
+    return this.#request(this.#replyFor(thread, id), undefined, { given: this.#unwatched, replays: true });
+  }
+
+  /**
+   * @param {Thread} thread
+   * @param {string} id
+   * @returns {Promise<Reply | undefined>}
+   */
+  async #replyFor(thread, id) {
+    const isMeant = (/** @type {any} */ message) => message.id === id || (message.role === "user" && answerId(message) === id);
+    const queued = thread.queued?.findLast(({ messages }) => toUIMessages(messages).slice(-1).some(isMeant));
+    if (queued) return replyOf(queued.runId, toUIMessages(queued.messages));
+    const logged = toUIMessages(await this.loaded.read(thread)), at = logged.findLastIndex(isMeant);
+    if (at < 0) return undefined;
+    if (at >= logged.findLastIndex(({ role }) => role === "user")) return this.#newestReply(thread);
+    const answer = logged.slice(at, at + 2).find(({ role }) => role === "assistant"); // another tab has gone on
+    return answer && { messageId: answer.id, parts: answer.parts };
+  }
+
+  /** @param {Thread} thread */
+  async #newestReply(thread) {
+    const [run] = thread.runs;
+    const take = (await this.takes.inNewest(thread)).at(-1);
+    if (take) return replyAfter(run.runId, take);
+    return replyOf(run.runId, toUIMessages(await this.loaded.read(thread, { at: Math.min(run.tail, 1) })));
   }
 
   /**
@@ -181,7 +212,7 @@ export class Conversation {
       if (reply) {
         request.streams = true;
         this.version++;
-        const first = replays ? [...earlierChunks(reply.parts)] : earlier.length > 0 && reply.parts.length === 0 ? showsWork : reply.first ?? [];
+        const first = replays ? [...earlierChunks(reply.parts)] : earlier.length > 0 && reply.runId && reply.parts.length === 0 ? showsWork : reply.first ?? [];
         return streamOf(this.#chunks(request, reply, first, given), over);
       }
     } catch (error) {
@@ -287,7 +318,7 @@ export class Conversation {
     if (isSilent) return yield unfinished;
     if (runId) given.streaming(messageId);
     yield { type: "start", messageId };
-    if (!runId) return yield unfinished;
+    if (!runId) return yield* [...first, unfinished];
     const chunks = new Chunks(parts);
     const answer = { id: messageId, role: "assistant", parts: parts.map((part) => ({ ...part })) };
     let hasBegun = false;

@@ -36,7 +36,7 @@ import { answerId, chosenIds, sameCall } from "./ui-messages.js";
  * @property {string} messageId
  * @property {any[]} parts what earlier runs have added to it
  * @property {any[]} [first] the chunks that give the page these parts, if it has others
- * @property {string} [runId] in the cluster. It is absent if another tab has sent the same before
+ * @property {string} [runId] in the cluster. It is absent if another tab has sent the same before, or has gone on
  * @property {number} [from] the offset at which the run has taken the question, if it has not begun with it
  * @property {boolean} [isSilent] whether the question has no answer of its own, because the run has taken it together with the next one
  */

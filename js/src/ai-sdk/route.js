@@ -2,7 +2,7 @@
 import { readThread } from "../cluster/history.js";
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../error.js";
-import { checkName, flagOf } from "../options/checks.js";
+import { checkName, flagOf, wrong } from "../options/checks.js";
 import { checkOptions } from "../options/names.js";
 import { Conversation } from "./conversation.js";
 import { hiding } from "./hidden.js";
@@ -47,9 +47,14 @@ export async function chatResponse(log, posted, options = {}) {
  * @param {import("../../ai-sdk.js").ResumeResponseOptions} [options]
  */
 export async function resumeResponse(log, id, options) {
-  const { endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options), hide = hiding(hidden);
-  return inChat(log, id, { waitMs, signal }, () => new Conversation(log, id).resume(undefined, endedWithinMs))
-    .then((chunks) => responseOf(chunks, hide), (error) => unavailable(error, waitMs));
+  const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options), hide = hiding(hidden);
+  if (typeof (lacks ?? "") !== "string") throw wrong("lacks", "the id of a message", lacks);
+  const respond = (/** @type {ReadableStream | null} */ chunks) =>
+    (lacks && !chunks ? new Response("This reply is not available. Reload the chat.", { status: 404 }) : responseOf(chunks, hide)); // 204 would clear the page's error
+  return inChat(log, id, { waitMs, signal }, (thread) => {
+    const conversation = new Conversation(log, id);
+    return lacks ? conversation.replay(thread, lacks) : conversation.resume(undefined, endedWithinMs);
+  }).then(respond, (error) => unavailable(error, waitMs));
 }
 
 /**

@@ -62,7 +62,7 @@ export const optionNames = /** @type {const} */ ({
   "invoke of the AI SDK": [...invoke, "steer"],
   toModelMessages: ["tools", "allowUntrustedInstructions"],
   chatResponse: ["answerId", "body", "stopWith", "trusted", "fromTable", "fromPage", "waitMs", ...hiding, ...ask],
-  resumeResponse: ["endedWithinMs", "waitMs", "signal", ...hiding],
+  resumeResponse: ["lacks", "endedWithinMs", "waitMs", "signal", ...hiding],
   stopChat: ["waitMs", "signal"],
   answerOf: hiding,
   watch: ["onError", "onQueue", "turns", "onOlder", "waitMs"],
