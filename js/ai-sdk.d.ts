@@ -121,6 +121,8 @@ export interface WaitOptions {
 }
 
 export interface ResumeResponseOptions extends HidingOptions, WaitOptions {
+  /** The id of the last message of a page whose stream has broken off. It gets that reply at any time, or 404 if the conversation lacks it. */
+  lacks?: string | null;
   endedWithinMs?: number;
 }
 
@@ -161,7 +163,7 @@ export interface ChatResponseOptions extends HidingOptions, WaitOptions, Omit<As
  */
 export declare function chatResponse(log: PageClient, request: { id: string; messages?: readonly UIMessage[]; message?: UIMessage; posted?: readonly UIMessage[] }, options?: ChatResponseOptions): Promise<Response>;
 
-/** Streams the newest answer from its start, until `endedWithinMs` after its end (default: 60,000). Otherwise the status is 204. */
+/** Streams an answer from its start. Without `lacks`, it is the newest one, until `endedWithinMs` after its end (default: 60,000). Otherwise the status is 204. */
 export declare function resumeResponse(log: PageClient, id: string, options?: ResumeResponseOptions): Promise<Response>;
 
 /** Cancels the open answers of a chat, and resolves when they have ended. Their text stays. */

@@ -963,9 +963,10 @@ export declare class Runlog {
    */
   connect(input: { threadId: string }, options?: { scope?: "thread" | "branch"; signal?: AbortSignal | null }): Promise<Response>;
   /**
-   * `ask` for a page that has the whole conversation as AG-UI messages. Only the user messages at its end are sent. New ones join
+   * `ask` for a page that has the whole conversation as AG-UI messages. The user messages at its end are sent. New ones join
    * the queue. One whose id the conversation has replaces that message and all later ones, and cancels their runs and interrupts.
    * With `shownRunId`, a page can also cut its list, or return to an older branch.
+   * The results of the page's tools are sent, too. An empty thread also gets the earlier messages, except instructions.
    */
   submit<Input extends { messages: ReadonlyArray<{ id: string; role: string }> }>(input: Input, options: SubmitOptions): Promise<{ runId: string; threadId: string }>;
   /** The run, or null if there is none with this id. */

@@ -2,7 +2,7 @@
 import { placeAfter, placeFor } from "../cluster/branches.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { listOf } from "../conversation/ag-ui-list.js";
-import { followsKey, has, isUser } from "../conversation/plan.js";
+import { followsKey, has, isUser, lastTurnOf } from "../conversation/plan.js";
 import { approves, outdatedApproval } from "../conversation/questions.js";
 import { RunlogError, fallback, hasCode } from "../error.js";
 import { askAsAllowed } from "./ask.js";
@@ -71,7 +71,8 @@ async function send(request) {
 async function append(request, thread, { parent, before, results, added }) {
   const { list } = request, messages = [...before.slice(parent.logged.length), ...results, ...linked(added, list, thread)];
   if (list.resume?.length) return ask(request, { messages }, { onBusy: "reject" });
-  if (messages.length === 0 && thread.activeRun && !thread.queued?.length && list.resultsFor(parent).length > 0) {
+  const isInLastTurn = (/** @type {{ caller: Json }} */ { caller }) => lastTurnOf(parent.logged).includes(caller);
+  if (messages.length === 0 && thread.activeRun && !thread.queued?.length && list.resultsFor(parent).some(isInLastTurn)) {
     throw new RunlogError("thread_busy", "Send the result of a tool after the run that has called it has ended.");
   }
   if (added.length > 0 || results.length === 0 || thread.activeRun || thread.queued?.length) return ask(request, { messages }, { onBusy: "enqueue" });
@@ -128,12 +129,11 @@ async function replace(request, thread, newest, { parent: { branch }, before, re
  * @param {Request} request
  */
 async function sendDecisions(request) {
-  const { log, list, input, options: { threadId, parentRunId, signal } } = request, unlessForbidden = fallback(undefined, "forbidden");
-  // A library can put each result directly after its call, so calls that wait for a decision can follow it.
-  const hasResults = list.earlier.findLast(({ toolCalls }) => !toolCalls?.length)?.role === "tool";
+  const { log, list, input, options: { threadId, parentRunId, signal } } = request;
+  const hasResults = list.earlier.slice(list.earlier.findLastIndex(isUser) + 1).some(({ role }) => role === "tool");
   const [found] = await Promise.all([
-    hasResults ? read({ ...request, list: { ...list, said: [] } }).catch(unlessForbidden) : undefined,
-    parentRunId && checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(unlessForbidden),
+    hasResults ? read({ ...request, list: { ...list, said: [] } }).catch(fallback(undefined, "forbidden", "run_not_found", "run_deleted")) : undefined,
+    parentRunId && checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(fallback(undefined, "forbidden")),
   ]);
   return ask(request, { messages: [...(found?.plan.results ?? []), ...list.said] }, { onBusy: "reject" });
 }
