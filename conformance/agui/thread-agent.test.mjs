@@ -1,9 +1,12 @@
-// thread-agent.mjs as a page uses it: with a ticket for its thread, in a cluster with access control.
+// ThreadAgent as a page uses it: with a ticket for its thread, in a cluster with access control.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { runlog } from "../../js/index.js";
+import { install } from "../../js/tests/installed.js";
 import { startCluster, until } from "../../js/tests/stage.js";
-import { ThreadAgent } from "./thread-agent.mjs";
+
+const { ThreadAgent } = await install(import.meta.dirname).load("ag-ui");
 
 let cluster, access;
 before(async () => {
@@ -111,10 +114,10 @@ test("an edit replaces a turn with its question, also in a tab that has the old 
 });
 
 test("an edit with a new id replaces a message that was stopped before its first event", async (t) => {
-  const page = tab("early"), { fetch } = page;
-  page.fetch = (url, init) => (page.abortRun(), fetch(url, init));
+  const page = tab("early"), connect = page.log.connect.bind(page.log);
+  page.log.connect = (...request) => (page.abortRun(), connect(...request));
   await ask(page, "900");
-  page.fetch = fetch;
+  page.log.connect = connect;
   page.setMessages([]);
   serve(t, "early");
   await ask(page, "90");
@@ -165,3 +168,74 @@ test("a stream ends with its ticket, and the next one has the whole answer", asy
   proceed();
   await until("the whole answer", () => page.connectAgent().then(() => shown(page) === "slow|re:slow"));
 });
+
+test("a clone has its own conversation, and knows which turns its user has removed", async (t) => {
+  serve(t, "clone");
+  const first = tab("clone");
+  await ask(first, "one");
+  const { shownRunId } = first, clone = first.clone();
+  clone.setMessages([]);
+  await ask(clone, "two");
+  assert.deepEqual([shown(clone), shown(first), first.shownRunId], ["two|re:two", "one|re:one", shownRunId]);
+});
+
+test("a clone can have another thread and ticket, and does not stop the original", async (t) => {
+  const { proceed } = serve(t, "twin");
+  const first = tab("twin-1"), answered = ask(first, "slow");
+  await shows(first, "slow|re:");
+  const clone = first.clone();
+  clone.abortRun();
+  Object.assign(clone, { threadId: "twin-2", log: tab("twin-2").log, messages: [], shownRunId: undefined });
+  await ask(clone, "other");
+  proceed();
+  await answered;
+  assert.deepEqual([first, clone].map(shown), ["slow|re:slow", "other|re:other"]);
+});
+
+test("a stop before the request creates no run, and the agent can still connect", async (t) => {
+  serve(t, "sudden");
+  const page = tab("sudden"), stopped = ask(page, "no");
+  page.abortRun();
+  await stopped;
+  await ask(tab("sudden"), "yes");
+  await page.connectAgent();
+  assert.equal(shown(page), "yes|re:yes");
+});
+
+test("a tab that has loaded an empty thread keeps the first turn of another tab", async (t) => {
+  serve(t, "empty");
+  const page = new ThreadAgent(client(access), "empty");
+  await page.connectAgent();
+  await ask(tab("empty"), "one");
+  await ask(page, "two");
+  assert.equal(shown(page), "one|re:one|two|re:two");
+});
+
+test("wrong arguments are named", () => {
+  assert.throws(() => new ThreadAgent({ url: cluster.urls[0] }), /first argument of ThreadAgent/);
+  assert.throws(() => new ThreadAgent(client(access), { threadId: "chat" }), /second argument of ThreadAgent/);
+});
+
+const [stateLine] = readFileSync(new URL("../../docs/howto/chat.md", import.meta.url), "utf8").match(/^if \(run\.input\.state\).*/m);
+const { takeState } = await import(`data:text/javascript,${encodeURIComponent(`export async function takeState(run) { ${stateLine} }`)}`);
+
+for (const [host, agrees, items] of [["with", true, ["milk", "eggs", "tea", "rice"]], ["without", false, ["milk", "tea", "rice"]]]) {
+  test(`a host ${host} the guide's line has the shared state ${items}`, async (t) => {
+    const thread = `state-${agrees}`, log = client(access), page = tab(thread), reloaded = tab(thread);
+    t.after(() => log.close());
+    void log.serve(async (run) => {
+      if (agrees) await takeState(run);
+      const value = run.input.forwardedProps.item;
+      const change = run.messages.length === 1 ? { path: "/items", value: [value] } : { path: "/items/-", value };
+      await run.step("add", (step) => step.emit({ type: "STATE_DELTA", delta: [{ op: "add", ...change }] }));
+    }, { prefix: thread, onEnd() {} });
+    const add = (item) => (page.addMessage(said("add")), page.runAgent({ forwardedProps: { item } }));
+    await add("milk");
+    page.setState({ items: [...page.state.items, "eggs"] });
+    await add("tea");
+    assert.deepEqual(page.state.items, items.slice(0, -1));
+    await log.result((await page.enqueue(said("add"), { forwardedProps: { item: "rice" } })).runId); // it has no state
+    await reloaded.connectAgent();
+    assert.deepEqual(reloaded.state, { items });
+  });
+}

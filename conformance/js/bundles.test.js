@@ -7,12 +7,14 @@ import { build } from "esbuild";
 import { cluster, log } from "../../js/tests/shared-cluster.js";
 
 /** The folders that a page may need. All others are for hosts. */
-const pageFolders = ["ai-sdk", "client", "cluster", "conversation", "options", "platform", "tanstack"];
+const pageFolders = ["ag-ui", "ai-sdk", "client", "cluster", "conversation", "options", "platform", "tanstack"];
+
+const foldersOf = (/** @type {object} */ inputs) => Object.keys(inputs).flatMap((path) => /src\/([\w-]+)\//.exec(path)?.[1] ?? []);
 
 /** bundle returns the code of a module, the folders of the package that it comes from, and its exports. @param {string} contents */
 async function bundle(contents) {
   const { outputFiles: [{ text }], metafile } = await build({ stdin: { contents, resolveDir: import.meta.dirname }, bundle: true, minify: true, format: "esm", write: false, metafile: true });
-  const folders = Object.keys(Object.values(metafile.outputs)[0].inputs).flatMap((path) => /src\/([\w-]+)\//.exec(path)?.[1] ?? []);
+  const folders = foldersOf(Object.values(metafile.outputs)[0].inputs);
   return { text, folders: [...new Set(folders)], exports: await import(`data:text/javascript,${encodeURIComponent(text)}`) };
 }
 
@@ -36,9 +38,11 @@ for (const [name, adapter] of Object.entries(adapters)) {
   });
 }
 
+const source = `${import.meta.dirname}/../../js`, entryPoints = readdirSync(source).filter((name) => name.endsWith(".js"));
+const withoutLibraries = /** @type {const} */ ({ absWorkingDir: source, bundle: true, packages: "external", format: "esm", outdir: "unused", write: false, metafile: true });
+
 it("no module imports itself through others", async () => {
-  const folder = `${import.meta.dirname}/../../js`, entryPoints = readdirSync(folder).filter((name) => name.endsWith(".js"));
-  const { metafile: { inputs } } = await build({ entryPoints, absWorkingDir: folder, bundle: true, packages: "external", format: "esm", outdir: "unused", write: false, metafile: true });
+  const { metafile: { inputs } } = await build({ ...withoutLibraries, entryPoints });
   const checked = new Set();
   /** @param {string} path @param {string[]} importers */
   function check(path, importers) {
@@ -48,6 +52,16 @@ it("no module imports itself through others", async () => {
   }
   for (const path of entryPoints) check(path, []);
   assert.ok(checked.has("src/cluster/history.js"));
+});
+
+it("only two entries need a library, and they have no code of a host", async () => {
+  /** @type {Record<string, string[]>} */
+  const libraries = { "ag-ui.js": ["@ag-ui/client"], "tanstack-page.js": ["@tanstack/ai/client"] };
+  for (const entry of entryPoints) {
+    const { metafile } = await build({ ...withoutLibraries, entryPoints: [entry] }), [{ imports, inputs }] = Object.values(metafile.outputs);
+    assert.deepEqual(imports.map(({ path }) => path).filter((path) => !path.startsWith("node:")), libraries[entry] ?? [], entry);
+    if (libraries[entry]) assert.deepEqual(foldersOf(inputs).filter((folder) => !pageFolders.includes(folder)), [], entry);
+  }
 });
 
 it("a second copy of the package works with the runs of the first one", async () => {

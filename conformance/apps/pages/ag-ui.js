@@ -1,16 +1,16 @@
 // The AG-UI client, as in chat.md.
 import { HttpAgent } from "@ag-ui/client";
-import { runlog } from "../../../js/page.js";
-import { ThreadAgent } from "./copied.js";
 import { before, userMessages } from "./lists.js";
-import { streamOf } from "./model.js";
+import { frontendTool, seat, settings, streamOf } from "./model.js";
 /** @import { Model } from "./model.js" */
 
 /** answer is the agent. It ends after a tool. @param {Model} model @param {any[]} messages @param {AbortSignal} [signal] */
 async function* answer(model, messages, signal) {
+  const callsOwnTool = model.behaviour === "calls a tool";
+  yield { type: "STATE_DELTA", delta: [{ op: "add", path: "/notes/-", value: "of the agent" }] };
   for await (const event of model.events(messages, signal)) {
     yield event;
-    if (event.type === "TOOL_CALL_END") yield { type: "TOOL_CALL_RESULT", messageId: crypto.randomUUID(), toolCallId: event.toolCallId, content: "found" };
+    if (callsOwnTool && event.type === "TOOL_CALL_END") yield { type: "TOOL_CALL_RESULT", messageId: crypto.randomUUID(), toolCallId: event.toolCallId, content: "found" };
   }
 }
 
@@ -26,36 +26,51 @@ async function* plainRun(model, { body, signal }) {
   }
 }
 
-/** @type {import("./types.js").Start} */
-export async function withAgUi({ id: threadId, log, model, node }) {
-  void log?.serve((run) => run.step("model", async (step) => {
+/** @param {import("../../../js/index.js").RecordContext & { input: any, messages: any[] }} run @param {Model} model */
+async function host(run, model) {
+  if (run.input.state) await run.step("state", (step) => step.emit({ type: "STATE_SNAPSHOT", snapshot: run.input.state }));
+  await run.step("model", async (step) => {
     for await (const event of answer(model, run.messages, step.signal)) {
       if (event.type === "TEXT_MESSAGE_CONTENT") step.text(event.delta);
-      if (event.toolCallId) step.emit(event);
+      if (!event.type.startsWith("TEXT_")) step.emit(event);
     }
-  }), { prefix: threadId });
-  /** @type {HttpAgent["fetch"]} */
-  const fetch = async (_, request) => new Response(streamOf(plainRun(model, request)), { headers: { "content-type": "text/event-stream" } });
+  });
+}
+
+/** @param {HttpAgent} agent @returns {import("./types.js").Tab} */
+function tabOf(agent) {
+  /** @param {any[]} earlier @param {any} message */
+  function run(earlier, { id = crypto.randomUUID(), role = "user", ...message }) {
+    agent.setMessages([...earlier, { id, role, ...message }]);
+    agent.setState({ notes: [...agent.state.notes ?? [], "of the user"] });
+    return agent.runAgent({ forwardedProps: settings, tools: [{ ...frontendTool, parameters: {} }], context: [{ description: "view", value: "cart" }] });
+  }
   return {
-    async open(initialMessages) {
-      /** @type {HttpAgent} */
-      const agent = log ? new ThreadAgent(runlog(node), threadId) : new HttpAgent({ url: "", threadId, initialMessages, fetch });
-      if (log) void agent.connectAgent();
-      /** @param {any[]} earlier @param {{ id?: string, content: string }} message */
-      function run(earlier, { id = crypto.randomUUID(), content }) {
-        agent.setMessages([...earlier, { id, role: "user", content }]);
-        return agent.runAgent();
-      }
-      return {
-        messages: () => agent.messages,
-        setMessages: (messages) => agent.setMessages(messages),
-        isBusy: () => agent.isRunning,
-        send: (content) => run(agent.messages, { content }),
-        regenerate: () => run(before(agent.messages, -1), userMessages(agent.messages).at(-1)),
-        edit: (index, content, keepsId) => run(before(agent.messages, index), { content, id: keepsId ? userMessages(agent.messages)[index].id : undefined }),
-        stop: () => agent.abortRun(),
-        close: () => agent.detachActiveRun(),
-      };
-    },
+    messages: () => agent.messages,
+    setMessages: (messages) => agent.setMessages(messages),
+    isBusy: () => agent.isRunning,
+    send: (content) => run(agent.messages, { content }),
+    regenerate: () => run(before(agent.messages, -1), userMessages(agent.messages).at(-1)),
+    edit: (index, content, keepsId) => run(before(agent.messages, index), { content, id: keepsId ? userMessages(agent.messages)[index].id : undefined }),
+    answerCall: (toolCallId) => run(agent.messages, { role: "tool", toolCallId, content: seat }),
+    stop: () => agent.abortRun(),
+    close: () => agent.detachActiveRun(),
   };
 }
+
+/** @type {(imports: any) => import("./types.js").Start} */
+export const withAgUi = ({ runlog, ThreadAgent }) => async ({ id: threadId, log, model, node, posted }) => {
+  void log?.serve((run) => host(run, model), { prefix: threadId });
+  /** @type {HttpAgent["fetch"]} */
+  async function fetch(_, request) {
+    posted.push(JSON.parse(String(request.body)));
+    return new Response(streamOf(plainRun(model, request)), { headers: { "content-type": "text/event-stream" } });
+  }
+  /** @param {any[]} initialMessages */
+  async function openOld(initialMessages) {
+    const agent = log ? new ThreadAgent(runlog(node), threadId, { initialMessages }) : new HttpAgent({ url: "", threadId, initialMessages, fetch });
+    if (log) void agent.connectAgent();
+    return tabOf(agent);
+  }
+  return { openOld, open: (saved) => openOld(log ? [] : saved) };
+};

@@ -7,7 +7,8 @@ import { runlog } from "../../../js/page.js";
 import { Gate } from "../life/gate.js";
 import { Server } from "../life/server.js";
 import { before, userMessages } from "./lists.js";
-/** @import { Stage, Start, Tab } from "./types.js" */
+import { frontendTool, seat, settings } from "./model.js";
+/** @import { OldMessage, Stage, Start, Tab } from "./types.js" */
 
 /**
  * @typedef {Object} Routes
@@ -24,8 +25,11 @@ const plainRoutes = (stage) => ({
   load: async (saved) => saved,
   async fetch(_, { body, signal } = {}) {
     if (!body) return new Response(null, { status: 204 });
-    const messages = await convertToModelMessages(JSON.parse(String(body)).messages);
-    return streamText({ ...settingsOf(stage), messages, abortSignal: signal ?? undefined }).toUIMessageStreamResponse({ generateMessageId: () => crypto.randomUUID() });
+    const posted = JSON.parse(String(body));
+    stage.posted.push(posted);
+    const messages = await convertToModelMessages(posted.messages);
+    return streamText({ ...settingsOf(stage), messages, abortSignal: signal ?? undefined })
+      .toUIMessageStreamResponse({ originalMessages: posted.messages, generateMessageId: () => crypto.randomUUID() });
   },
 });
 
@@ -44,13 +48,23 @@ export async function startRoutes(stage, option) {
   };
 }
 
+/** @type {(messages: OldMessage[]) => any[]} */
+export const withParts = (messages) => messages.map(({ id, role, content }) => ({ id, role, parts: [{ type: "text", text: content }] }));
+
+/** @param {Chat<any>} chat @param {string} toolCallId */
+export async function answerCall(chat, toolCallId) {
+  await chat.addToolOutput({ tool: frontendTool.name, toolCallId, output: seat });
+  await chat.sendMessage(undefined, { body: settings });
+}
+
 /** @type {(chat: Chat<any>) => Tab} */
 const tabOf = (chat) => ({
   messages: () => chat.messages,
   setMessages: (messages) => void (chat.messages = messages),
   isBusy: () => chat.status === "submitted" || chat.status === "streaming",
-  send: (text) => chat.sendMessage({ text }),
-  regenerate: () => chat.regenerate(),
+  send: (text) => chat.sendMessage({ text }, { body: settings }),
+  regenerate: () => chat.regenerate({ body: settings }),
+  answerCall: (toolCallId) => answerCall(chat, toolCallId),
   edit(index, text, keepsId) {
     if (keepsId) return chat.sendMessage({ text, messageId: userMessages(chat.messages)[index].id });
     chat.messages = before(chat.messages, index);
@@ -63,14 +77,21 @@ const tabOf = (chat) => ({
 /** @type {(option: "fromTable" | "fromPage") => Start} */
 export const withRoutes = (option) => async (stage) => {
   const { fetch, load, stop, close } = await startRoutes(stage, option);
+  /** @param {any[]} messages */
+  function open(messages) {
+    const chat = new Chat({ id: stage.id, messages, transport: new DefaultChatTransport({ fetch }) });
+    const tab = tabOf(chat);
+    let isResuming = true;
+    void chat.resumeStream().finally(() => (isResuming = false));
+    return { ...tab, isBusy: () => isResuming || tab.isBusy(), stop: stop ?? tab.stop };
+  }
   return {
     close,
-    async open(saved) {
-      const chat = new Chat({ id: stage.id, messages: await load(saved), transport: new DefaultChatTransport({ fetch }) });
-      const tab = tabOf(chat);
-      let isResuming = true;
-      void chat.resumeStream().finally(() => (isResuming = false));
-      return { ...tab, isBusy: () => isResuming || tab.isBusy(), stop: stop ?? tab.stop };
+    open: async (saved) => open(await load(saved)),
+    async openOld(messages) {
+      const rows = withParts(messages);
+      for (const [i, row] of rows.entries()) await stage.db.query("INSERT INTO messages (chat, id, json, created_at) VALUES ($1, $2, $3, $4)", stage.id, row.id, JSON.stringify(row), 2 * i);
+      return open(rows);
     },
   };
 };
@@ -80,12 +101,12 @@ export async function withTransport(stage) {
   const { id, log, node } = stage;
   if (!log) return withRoutes("fromPage")(stage);
   void log.serve((run) => invoke(run, streamText, settingsOf(stage)), { prefix: id });
-  return {
-    async open() {
-      const transport = chatTransport(runlog(node)), chat = new Chat({ id, transport }), loaded = Promise.withResolvers();
-      const unwatch = transport.watch(chat, { onQueue: loaded.resolve });
-      await loaded.promise;
-      return { ...tabOf(chat), close: () => (unwatch(), chat.stop()) };
-    },
-  };
+  /** @param {OldMessage[]} messages */
+  async function openOld(messages) {
+    const transport = chatTransport(runlog(node)), chat = new Chat({ id, transport, messages: withParts(messages) }), loaded = Promise.withResolvers();
+    const unwatch = transport.watch(chat, { onQueue: loaded.resolve });
+    await loaded.promise;
+    return { ...tabOf(chat), close: () => (unwatch(), chat.stop()) };
+  }
+  return { openOld, open: () => openOld([]) };
 }

@@ -4,7 +4,7 @@ import { Chat, useChat } from "@ai-sdk/react";
 import { AssistantChatTransport, useAISDKRuntime } from "@assistant-ui/react-ai-sdk";
 import { createElement, useEffect } from "react";
 import { until } from "../../../js/tests/stage.js";
-import { startRoutes } from "./ai-sdk.js";
+import { answerCall, startRoutes, withParts } from "./ai-sdk.js";
 import { userMessages } from "./lists.js";
 
 const { create } = createRequire(import.meta.url)("react-test-renderer");
@@ -12,7 +12,11 @@ const { create } = createRequire(import.meta.url)("react-test-renderer");
 /** @type {import("./types.js").Start} */
 export async function withAssistantUi(stage) {
   const routes = await startRoutes(stage, "fromPage");
-  return { close: routes.close, open: async (saved) => open(stage.id, await routes.load(saved), routes) };
+  return {
+    close: routes.close,
+    open: async (saved) => open(stage.id, await routes.load(saved), routes),
+    openOld: (messages) => open(stage.id, withParts(messages), routes),
+  };
 }
 
 /** @type {(id: string, messages: any[], routes: import("./ai-sdk.js").Routes) => Promise<import("./types.js").Tab>} */
@@ -50,6 +54,7 @@ async function open(id, messages, { fetch, stop }) {
       composer.setText(text);
       composer.send();
     },
+    answerCall: (toolCallId) => answerCall(chat, toolCallId),
     chooseVersion(pick) {
       const versions = shown().map(({ id }) => thread.getMessageById(id)).filter((message) => message.getState().branchNumber > 1);
       pick(versions)?.switchToBranch({ position: "previous" });

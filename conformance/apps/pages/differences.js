@@ -1,4 +1,4 @@
-// Where the model gets another request with runlog, on purpose. Each difference is a row in the guides of its frontends.
+// Where the model gets another request with runlog, on purpose. Each difference is a row in docs/reference/adapters.md.
 /** @import { Move } from "./play.js" */
 
 /**
@@ -7,6 +7,7 @@
  * @property {string} result
  * @property {string[]} [only] the frontends that have it. The default is all
  * @property {Move[]} [proof] moves after which the next request must differ
+ * @property {string[]} [fields] of the library's request, which do not reach the host as they are
  * @property {Move["action"][]} [notDrawn]
  * @property {RegExp} [ignored] the messages that are not compared
  */
@@ -41,19 +42,19 @@ export const differences = [
     proof: [{ action: "send", end: "tool" }, { action: "remove the last reply" }],
   },
   {
-    when: "the user of assistant-ui sends a message in place of an approval", // no move asks for an approval
+    when: "the user sends a message in place of an approval", // no move asks for an approval
     result: "The model gets a denial, and not the error text of assistant-ui",
     only: ["assistant-ui"],
   },
   {
-    when: "with `fromTable`, an edit has a new id, or the user returns to an older version",
+    when: "an edit has a new id, or the user returns to an older version",
     result: "The message follows the last row of your table. Use `fromPage` instead",
     only: ["useChat with fromTable"],
     proof: [{ action: "send" }, { action: "edit with a new id" }],
     notDrawn: ["edit with a new id", "older version"],
   },
   {
-    when: "with `fromPage`, the message before the new one is not in the log, for example after a rejected edit", // no request is rejected
+    when: "the message before the new one is not in the log, for example after a rejected edit", // no request is rejected
     result: "The new message follows the newest branch, so the model still gets the replaced messages. Remove a rejected message from the list",
     only: ["useChat with fromPage", "assistant-ui"],
   },
@@ -61,5 +62,52 @@ export const differences = [
     when: "another tab has edited the chat, and this tab sends a new message", // `User` has one tab
     result: "The message follows the newest branch, which this tab shows after a reload",
     only: ["TanStack AI", "AG-UI"],
+  },
+  {
+    when: "the list has a `system` or `developer` message",
+    result: "It is not sent. Put the text into `forwardedProps`, and let the host decide",
+    only: ["TanStack AI", "AG-UI"],
+  },
+  {
+    when: "the frontend adds an assistant message after the first run",
+    result: "The model does not get it. Only an empty thread takes a greeting or an old chat, without its calls that lack a result",
+    only: ["TanStack AI", "AG-UI"],
+  },
+  {
+    when: "the frontend sends a result for a call that waits for approval, or whose run was stopped or has failed",
+    result: "The result is ignored",
+    only: ["AG-UI"],
+  },
+  {
+    when: "the user changes `state`",
+    result: "The host gets it in `run.input.state`. The thread keeps it only if the host [accepts it](../howto/chat.md#shared-state)",
+    only: ["AG-UI"],
+  },
+  {
+    when: "the request has a `runId`, a `parentRunId` or a `resume`",
+    result: "The cluster chooses the ids of runs. The frontend's `runId` is the idempotency key, so each request needs a new one. An edit adds cancelled interrupts to `resume`",
+    only: ["TanStack AI", "AG-UI"],
+    fields: ["runId", "parentRunId", "resume"],
+  },
+  {
+    when: "the request has headers or cookies, such as the keys of TanStack's `byok`",
+    result: "The host does not get them, because the log would keep them. Look up the user by `run.threadId` or `run.createdBy`",
+  },
+  {
+    when: "the list has an activity, such as a decided `sandbox.approval`",
+    result: "It is not sent",
+    only: ["TanStack AI"],
+  },
+  {
+    when: "the request has a `trigger`, a `messageId` or `metadata`",
+    result: "The host does not get them. runlog finds an edit by the ids of the messages",
+    only: ["useChat with fromTable", "useChat with fromPage", "useChat with chatTransport", "assistant-ui"],
+    fields: ["trigger", "messageId", "metadata"],
+  },
+  {
+    when: "the request has your own fields, such as `modelId`, or assistant-ui's `system`, `tools`, `callSettings` and `config`",
+    result: "Your route gets them. The host gets what the route passes as `body` of `chatResponse`",
+    only: ["useChat with fromTable", "useChat with fromPage", "assistant-ui"],
+    fields: ["modelId", "system", "tools", "callSettings", "config"],
   },
 ];

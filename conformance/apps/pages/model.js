@@ -3,7 +3,13 @@ import { jsonSchema, tool } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
 import { Gate } from "../life/gate.js";
 
-/** @typedef {"replies" | "calls a tool" | "pauses" | "is silent" | "fails" | "breaks off"} Behaviour */
+/** @typedef {"replies" | "calls a tool" | "calls the frontend" | "pauses" | "is silent" | "fails" | "breaks off"} Behaviour */
+
+/** The tool that only the frontend can run, and its result. */
+export const frontendTool = { name: "chooseSeat", description: "Asks for a seat" }, seat = "4A";
+
+/** What a model picker would send. */
+export const settings = { modelId: "small" };
 
 export class Model {
   /** Each request, with one line for each message. @type {string[][]} */
@@ -14,16 +20,17 @@ export class Model {
   gate = new Gate();
 
   /**
-   * reply yields the texts of a reply, or the id of its tool call.
+   * reply yields the texts of a reply, or its tool call.
    * @param {string[]} request
    * @param {AbortSignal} [signal]
-   * @returns {AsyncGenerator<{ text: string, callId?: undefined } | { callId: string, text?: undefined }>}
+   * @returns {AsyncGenerator<{ text: string, callId?: undefined, name?: undefined } | { callId: string, name: string, text?: undefined }>}
    */
   async *reply(request, signal) {
     const number = this.requests.push(request), { behaviour } = this;
     this.behaviour = "replies";
     if (behaviour === "fails") throw new Error("the model is down");
-    if (behaviour === "calls a tool") return yield { callId: `call-${number}` };
+    if (behaviour === "calls a tool") return yield { callId: `call-${number}`, name: "look" };
+    if (behaviour === "calls the frontend") return yield { callId: `call-${number}`, name: frontendTool.name };
     if (behaviour !== "is silent") yield { text: `<${behaviour} ${number}>` };
     if (behaviour !== "replies") await this.gate.pass(signal);
     if (behaviour === "breaks off") throw new Error("the model has broken off");
@@ -33,17 +40,18 @@ export class Model {
   /** forAiSdk returns the model and the tools for `streamText`. */
   forAiSdk() {
     const model = new MockLanguageModelV4({ doStream: async ({ prompt, abortSignal }) => ({ stream: streamOf(this.#parts(prompt, abortSignal)) }) });
-    return { model, tools: { look: tool({ inputSchema: jsonSchema({ type: "object" }), execute: () => "found" }) } };
+    const inputSchema = jsonSchema({ type: "object" });
+    return { model, tools: { look: tool({ inputSchema, execute: () => "found" }), [frontendTool.name]: { inputSchema } } };
   }
 
   /** @param {any[]} prompt @param {AbortSignal} [signal] @returns {AsyncGenerator<object, void, void>} */
   async *#parts(prompt, signal) {
     let hasText = false;
     try {
-      for await (const { text, callId } of this.reply(prompt.map(({ role, content }) => `${role}: ${JSON.stringify(content)}`), signal)) {
+      for await (const { text, callId, name } of this.reply(prompt.map(({ role, content }) => `${role}: ${JSON.stringify(content)}`), signal)) {
         if (text && !hasText) yield { type: "text-start", id: "0" };
         hasText = text !== undefined;
-        yield text ? { type: "text-delta", id: "0", delta: text } : { type: "tool-call", toolCallId: callId, toolName: "look", input: "{}" };
+        yield text ? { type: "text-delta", id: "0", delta: text } : { type: "tool-call", toolCallId: callId, toolName: name, input: "{}" };
       }
     } catch (error) {
       signal?.throwIfAborted();
@@ -64,9 +72,9 @@ export class Model {
     const request = messages.map(({ role, content, toolCalls, toolCallId }) => `${role}: ${[content || [], callsOf(toolCalls), toolCallId ?? []].flat().join(" ")}`);
     const messageId = crypto.randomUUID();
     let hasText = false;
-    for await (const { text, callId: toolCallId } of this.reply(request, signal)) {
+    for await (const { text, callId: toolCallId, name } of this.reply(request, signal)) {
       if (toolCallId) {
-        yield { type: "TOOL_CALL_START", toolCallId, toolCallName: "look", parentMessageId: messageId };
+        yield { type: "TOOL_CALL_START", toolCallId, toolCallName: name, parentMessageId: messageId };
         yield { type: "TOOL_CALL_ARGS", toolCallId, delta: "{}" };
         return yield { type: "TOOL_CALL_END", toolCallId };
       }

@@ -7,6 +7,7 @@ import { before, userMessages } from "./lists.js";
 /** How a reply can end, and what the model does for it. */
 const behaviours = /** @type {const} */ ({
   reply: "replies", tool: "calls a tool", stop: "pauses", "early stop": "is silent", reload: "pauses", failure: "fails", "late failure": "breaks off",
+  "frontend tool": "calls the frontend",
 });
 
 /**
@@ -17,7 +18,7 @@ const behaviours = /** @type {const} */ ({
 /** @type {Action[]} */
 const actions = ["send", "send", "send", "regenerate", "regenerate", "edit", "edit with a new id", "older version", "older version", "reload"];
 /** @type {Move["end"][]} */
-const ends = ["reply", "reply", "reply", "reply", "tool", "tool", "stop", "early stop", "reload", "failure", "late failure"];
+const ends = ["reply", "reply", "reply", "frontend tool", "tool", "tool", "stop", "early stop", "reload", "failure", "late failure"];
 
 /** @type {(seed: number) => Move[]} */
 export const drawMoves = (seed) => Array.from({ length: 14 }, (_, i) => {
@@ -29,6 +30,9 @@ export const drawMoves = (seed) => Array.from({ length: 14 }, (_, i) => {
 export const tour = [
   { action: "send", end: "tool" }, { action: "regenerate" }, { action: "older version" }, { action: "send", end: "failure" }, { action: "edit with a new id", choice: 1 },
 ];
+
+/** Each kind of request, without a reload. @type {Move[]} */
+export const withFrontendTools = [{ action: "send", end: "frontend tool" }, { action: "send" }, { action: "regenerate", end: "frontend tool" }];
 
 /** User makes moves in one tab. */
 export class User {
@@ -85,6 +89,12 @@ export class User {
     const { model, log } = this.#stage;
     const shows = (/** @type {string} */ text) => until(text, () => JSON.stringify(this.#tab.messages()).includes(text));
     if (["stop", "reload", "late failure"].includes(end)) await shows(`<${behaviours[end]} ${number}>`);
+    if (end === "frontend tool") {
+      await shows(`call-${number}`);
+      await this.#settled();
+      this.#tab.answerCall?.(`call-${number}`);
+      return shows(`<end ${number + 1}>`);
+    }
     if (end === "stop" || end === "early stop") return this.#tab.stop();
     if (end === "reload" && log) await this.#reload();
     model.gate.open();

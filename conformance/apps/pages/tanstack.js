@@ -1,20 +1,19 @@
 // TanStack's ChatClient, as in tanstack-ai.md.
-import { chat, chatParamsFromRequest, toServerSentEventsResponse, toolDefinition } from "@tanstack/ai";
+import { chat, chatParamsFromRequest, mergeAgentTools, toServerSentEventsResponse, toolDefinition } from "@tanstack/ai";
 import { ChatClient, fetchServerSentEvents } from "@tanstack/ai-client";
-import { runlog } from "../../../js/page.js";
 import { invoke } from "../../../js/tanstack.js";
-import { runlogConnection } from "./copied.js";
 import { before, userMessages } from "./lists.js";
+import { frontendTool, seat, settings } from "./model.js";
 /** @import { Model } from "./model.js" */
 
-/** @type {(model: Model) => any} */
-const optionsOf = (model) => ({
+/** @type {(model: Model, declared?: any[]) => any} */
+const optionsOf = (model, declared = []) => ({
   debug: false,
-  tools: [toolDefinition({ name: "look", description: "Looks", inputSchema: { type: "object" } }).server(() => "found")],
+  tools: mergeAgentTools([toolDefinition({ name: "look", description: "Looks", inputSchema: { type: "object" } }).server(() => "found")], declared),
   adapter: {
     kind: "text", name: "scripted", model: "script", "~types": {},
     async *chatStream(/** @type {any} */ { messages, runId, threadId, request }) {
-      const finishReason = model.behaviour === "calls a tool" ? "tool_calls" : "stop";
+      const finishReason = model.behaviour.startsWith("calls") ? "tool_calls" : "stop";
       yield { type: "RUN_STARTED", runId, threadId };
       yield* model.events(messages, request?.signal);
       yield { type: "RUN_FINISHED", runId, threadId, finishReason };
@@ -22,36 +21,45 @@ const optionsOf = (model) => ({
   },
 });
 
-/** @param {Model} model */
-const plainConnection = (model) => fetchServerSentEvents("http://127.0.0.1/", {
+/** @param {import("./types.js").Stage} stage */
+const plainConnection = ({ model, posted }) => fetchServerSentEvents("http://127.0.0.1/", {
   async fetchClient(url, init) {
-    const { messages, threadId, runId } = await chatParamsFromRequest(new Request(url, init)), abortController = new AbortController();
+    posted.push(JSON.parse(String(init?.body)));
+    const { messages, threadId, runId, parentRunId, resume, tools } = await chatParamsFromRequest(new Request(url, init)), abortController = new AbortController();
     init?.signal?.addEventListener("abort", () => abortController.abort());
-    return toServerSentEventsResponse(/** @type {any} */ (chat({ ...optionsOf(model), messages, threadId, runId, abortController })), { abortController });
+    return toServerSentEventsResponse(/** @type {any} */ (chat({ ...optionsOf(model, tools), messages, threadId, runId, parentRunId, resume, abortController })), { abortController });
   },
 });
 
-/** @type {import("./types.js").Start} */
-export async function withTanStack({ id: threadId, log, model, node }) {
-  void log?.serve((run) => invoke(run, chat, optionsOf(model)), { prefix: threadId });
+/** @type {(page: ChatClient<any>) => import("./types.js").Tab} */
+const tabOf = (page) => ({
+  messages: () => page.getMessages(),
+  setMessages: (messages) => page.setMessagesManually(messages),
+  isBusy: () => page.getIsLoading() || page.getIsHydrating(),
+  send: (text) => page.sendMessage(text, { body: { draft: text } }),
+  regenerate: () => page.reload(),
+  edit(index, content, keepsId) {
+    const { id } = userMessages(page.getMessages())[index];
+    page.setMessagesManually(before(page.getMessages(), index));
+    return page.sendMessage(keepsId ? { id, content } : content);
+  },
+  stop: () => page.stop(),
+  close: () => page.dispose(),
+});
+
+/** @type {(imports: any) => import("./types.js").Start} */
+export const withTanStack = ({ runlog, runlogConnection }) => async (stage) => {
+  const { id: threadId, log, model, node } = stage;
+  void log?.serve((run) => invoke(run, chat, optionsOf(model, run.input.tools)), { prefix: threadId });
+  /** @param {any[]} initialMessages */
+  async function open(initialMessages) {
+    const options = { threadId, initialMessages, forwardedProps: settings, tools: [toolDefinition(frontendTool).client(() => seat)] };
+    const page = new ChatClient(log ? { ...options, connection: runlogConnection(runlog(node)), persistence: true } : { ...options, connection: plainConnection(stage) });
+    page.attach();
+    return tabOf(page);
+  }
   return {
-    async open(initialMessages) {
-      const page = new ChatClient(log ? { threadId, connection: runlogConnection(runlog(node)), persistence: true } : { threadId, connection: plainConnection(model), initialMessages });
-      page.attach();
-      return {
-        messages: () => page.getMessages(),
-        setMessages: (messages) => page.setMessagesManually(messages),
-        isBusy: () => page.getIsLoading() || page.getIsHydrating(),
-        send: (text) => page.sendMessage(text),
-        regenerate: () => page.reload(),
-        edit(index, content, keepsId) {
-          const { id } = userMessages(page.getMessages())[index];
-          page.setMessagesManually(before(page.getMessages(), index));
-          return page.sendMessage(keepsId ? { id, content } : content);
-        },
-        stop: () => page.stop(),
-        close: () => page.dispose(),
-      };
-    },
+    open: (saved) => open(log ? [] : saved),
+    openOld: (messages) => open(messages.map(({ id, role, content }) => ({ id, role, parts: [{ type: "text", content }] }))),
   };
-}
+};

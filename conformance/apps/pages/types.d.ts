@@ -9,6 +9,8 @@ export interface Stage {
   model: Model;
   /** The client of the host. The library alone has none. */
   log?: Runlog;
+  /** The bodies of the requests that the library alone has posted. */
+  posted: any[];
   node: string;
   db: Database;
   /** Has the guide's app in the folders `fromTable` and `fromPage`. */
@@ -24,14 +26,24 @@ export interface Tab {
   regenerate(): unknown;
   edit(index: number, text: string, keepsId: boolean): unknown;
   stop(): unknown;
+  /** Sends the result of the frontend's tool, unless the library does that by itself. */
+  answerCall?(toolCallId: string): unknown;
   /** Only for a library that keeps versions itself. `pick` draws one of its choices. */
   chooseVersion?(pick: <T>(choices: T[]) => T): void;
   close(): unknown;
 }
 
+export interface OldMessage {
+  id: string;
+  role: "user" | "assistant";
+  content: string;
+}
+
 export interface App {
   /** The library alone begins with the `saved` messages. With runlog, the tab loads them as its guide says. */
   open(saved: any[]): Promise<Tab>;
+  /** Opens a chat whose messages the log does not have. */
+  openOld(messages: OldMessage[]): Promise<Tab>;
   close?(): unknown;
 }
 

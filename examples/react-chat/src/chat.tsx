@@ -1,9 +1,9 @@
 import { RunlogError, runlog } from "@runlog/client/page";
+import { runlogConnection } from "@runlog/client/tanstack-page";
 import { type UIMessage, useChat } from "@tanstack/ai-react";
 import { type FormEvent, useEffect, useRef, useState } from "react";
 import { createRoot } from "react-dom/client";
 import "./chat.css";
-import { runlogConnection } from "./connection";
 import { type Said, useQueue } from "./queue";
 
 const threadId = new URLSearchParams(location.search).get("thread") ?? "demo";

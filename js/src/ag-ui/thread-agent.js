@@ -1,0 +1,92 @@
+import { HttpAgent } from "@ag-ui/client";
+import { wrong } from "../options/checks.js";
+/** @import { AgentConfig, Message, RunAgentInput } from "@ag-ui/client" */
+/** @import { PageClient } from "../../page.js" */
+
+/** ag-ui.d.ts describes ThreadAgent. It has no `#private` members, because AG-UI makes a clone without calling the constructor. */
+export class ThreadAgent extends HttpAgent {
+  /** @type {string | undefined} */
+  shownRunId;
+  /** The run of the last runAgent(). @type {Promise<{ runId: string }> | undefined} */
+  _asked;
+
+  /**
+   * @param {PageClient} log
+   * @param {string} [threadId]
+   * @param {AgentConfig} [config]
+   */
+  constructor(log, threadId, config) {
+    if (typeof log?.submit !== "function") throw wrong("the first argument of ThreadAgent", "a client such as runlog(nodes)", log);
+    if (threadId !== undefined && typeof threadId !== "string") throw wrong("the second argument of ThreadAgent", "the id of a thread", threadId);
+    super({ ...config, threadId, url: "" });
+    this.log = log;
+    this.subscribe({
+      onRunStartedEvent({ agent, event: { runId }, input }) { // clones share this subscriber
+        if (runId !== input.runId) Object.assign(agent, { shownRunId: runId }); // an empty thread only repeats the id of the input
+      },
+    });
+  }
+
+  clone() {
+    return Object.assign(super.clone(), { log: this.log, shownRunId: this.shownRunId });
+  }
+
+  /** @param {RunAgentInput} input */
+  connect(input) {
+    if (this.abortController.signal.aborted) this.abortController = new AbortController(); // HttpAgent renews it only in runAgent()
+    const { log, abortController: { signal } } = this;
+    return eventsOf(this, input, () => log.connect(input, { scope: "branch", signal }));
+  }
+
+  /** @param {RunAgentInput} input */
+  run(input) {
+    const { log, shownRunId, abortController: { signal } } = this, { threadId } = input;
+    return eventsOf(this, input, async () => {
+      signal.throwIfAborted();
+      this._asked = log.submit(input, { key: input.runId, threadId, shownRunId }); // without the signal, because a cancel needs the id
+      const { runId } = await this._asked;
+      this.shownRunId = runId; // the page has its message, even if the user stops before the first event
+      await waitForTurn(log, threadId, runId, signal);
+      return log.connect(input, { scope: "branch", signal });
+    });
+  }
+
+  /**
+   * @param {Message} message
+   * @param {Partial<RunAgentInput>} [input]
+   */
+  enqueue(message, input) {
+    return this.log.ask({ ...input, messages: [message] }, { key: message.id, threadId: this.threadId, onBusy: "enqueue" });
+  }
+
+  abortRun() {
+    this._asked?.then(({ runId }) => this.log.cancel(runId), () => {}).catch(console.error); // runAgent() reports a failed submit
+    super.abortRun();
+  }
+}
+
+/**
+ * eventsOf lets AG-UI check an input, and parse the response to it.
+ * @param {HttpAgent} agent
+ * @param {RunAgentInput} input
+ * @param {() => Promise<Response>} respond
+ */
+function eventsOf({ maxEnforcedEntries }, input, respond) {
+  return new HttpAgent({ url: "", fetch: respond, maxEnforcedEntries }).run(input);
+}
+
+/**
+ * waitForTurn resolves when a run is not in the queue of its thread.
+ * @param {PageClient} log
+ * @param {string} threadId
+ * @param {string} runId
+ * @param {AbortSignal} signal
+ */
+async function waitForTurn(log, threadId, runId, signal) {
+  const { cursor, queued } = await log.thread(threadId, { signal });
+  if (!queued?.some((run) => run.runId === runId)) return;
+  for await (const { event } of log.follow(threadId, { after: cursor, signal })) {
+    if (!event.type.startsWith("RUN_") && event.name !== "runlog.queued") continue;
+    if ((await log.run(runId, { signal }))?.wait?.for !== "thread") return;
+  }
+}

@@ -1,0 +1,116 @@
+// Threads as a connection of TanStack AI's frontend. tanstack-page.d.ts describes it.
+import { convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
+import { askedBy } from "../conversation/questions.js";
+import { hasCode } from "../error.js";
+import { wrong } from "../options/checks.js";
+import { tailChunks, toChatMessages } from "./chunks.js";
+/** @import { RunlogConnection } from "../../tanstack-page.js" */
+/** @import { Client, Json } from "../types.js" */
+
+/**
+ * @param {Client} log
+ * @returns {RunlogConnection}
+ */
+export function runlogConnection(log) {
+  if (typeof log?.submit !== "function") throw wrong("the argument of runlogConnection", "a client such as runlog(nodes)", log);
+  const connection = new Connection(log);
+  return { // TanStack AI calls some of them without `this`
+    connect: (...request) => connection.connect(...request),
+    joinRun: (runId, signal) => connection.joinRun(runId, signal),
+    hydrate: (threadId) => connection.hydrate(threadId),
+    cancelRun: (run) => connection.cancelRun(run),
+  };
+}
+
+class Connection {
+  #log;
+  /** The runs by the ids of TanStack AI. The cluster gives them other ones, because a ticket may not choose ids. @type {Map<string, Promise<{ runId: string }>>} */
+  #asked = new Map();
+  /** The page keeps a message that the cluster has rejected as too large. It would fail each later request. @type {Set<string>} */
+  #tooLarge = new Set();
+  /** The last run that the page has got of each thread. @type {Map<string, { runId?: string, stream?: AbortSignal }>} */
+  #shown = new Map();
+
+  /** @param {Client} log */
+  constructor(log) {
+    this.#log = log;
+  }
+
+  /** @type {RunlogConnection["connect"]} */
+  async *connect(messages, data, signal, context) {
+    const asked = this.#submit(messages, data, context);
+    this.#asked.set(context.runId, asked);
+    const { runId } = await asked, shown = { runId, stream: signal };
+    this.#shown.set(context.threadId, shown);
+    try {
+      for await (const event of tailChunks(this.#log, runId, { signal })) yield event.type.startsWith("RUN_") ? renamed(event, runId, context.runId) : event;
+    } finally {
+      shown.stream = undefined;
+    }
+  }
+
+  /** @type {RunlogConnection["joinRun"]} */
+  async *joinRun(runId, signal) {
+    yield { type: "CUSTOM", name: "joining", value: runId }; // TanStack AI gives up if the first event is slow
+    yield* tailChunks(this.#log, runId, { signal });
+  }
+
+  /** @type {RunlogConnection["hydrate"]} */
+  async hydrate(threadId) {
+    this.#shown.delete(threadId);
+    const { activeRun, runs } = await this.#log.thread(threadId);
+    const { messages, interrupts } = await this.#log.history(threadId); // without replaced turns
+    this.#shown.set(threadId, { runId: (activeRun ?? runs.find(({ skipped }) => !skipped))?.runId });
+    const open = interrupts.filter(({ status }) => status === "pending");
+    const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId); // TanStack AI resumes the interrupts of one run
+    return {
+      messages: modelMessagesToUIMessages(convertMessagesToModelMessages(/** @type {any[]} */ (toChatMessages(messages)))),
+      activeRun,
+      interrupts: pending.length > 0 ? { runId: pending[0].runId, pending: pending.map(({ interrupt }) => interrupt) } : null,
+    };
+  }
+
+  /** @type {RunlogConnection["cancelRun"]} */
+  async cancelRun({ runId }) {
+    await this.#log.cancel(await this.#idOf(runId));
+  }
+
+  /**
+   * submit sends the fields that TanStack AI's own connections post. It leaves out `headers`, because the log would keep their API keys.
+   * @param {any[]} list
+   * @param {object | undefined} data the `body` of this message
+   * @param {Json} context
+   */
+  async #submit(list, data, { threadId, runId, parentRunId: parent, resume, clientTools = [], forwardedProps }) {
+    const messages = uiMessagesToWire(list).filter(({ id }, i, { length }) => i === length - 1 || !this.#tooLarge.has(id));
+    const parentRunId = parent && (await this.#idOf(parent));
+    const input = {
+      threadId, runId, parentRunId, messages, state: {}, context: [], tools: clientTools, forwardedProps: { ...forwardedProps, ...data },
+      resume: resume?.map((/** @type {Json} */ decision) => ({ ...decision, metadata: { ...decision.metadata, ...askedBy(parentRunId) } })),
+    };
+    const shown = this.#shown.get(threadId);
+    const shownRunId = shown?.stream?.aborted === false ? undefined : shown?.runId; // only another view sends during a stream
+    try {
+      return await this.#log.submit(input, { key: runId, threadId, parentRunId, shownRunId });
+    } catch (error) {
+      const last = messages.at(-1);
+      if (hasCode(error, "too_large") && last?.role === "user") this.#tooLarge.add(last.id);
+      throw error;
+    }
+  }
+
+  /** idOf returns the id that the cluster has given a run. @param {string} runId */
+  async #idOf(runId) {
+    return (await this.#asked.get(runId))?.runId ?? runId;
+  }
+}
+
+/**
+ * renamed gives a run another id in an event, also in its interrupts.
+ * @param {Json} event
+ * @param {string} from
+ * @param {string} to
+ */
+function renamed(event, from, to) {
+  return JSON.parse(JSON.stringify(event, (_name, value) => (value === from ? to : value)));
+}
