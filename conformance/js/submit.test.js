@@ -228,7 +228,9 @@ it("a result and all other fields come with an approval, but no result for the a
     resume: [{ interruptId, status: "resolved", payload: { approved: true } }],
     tools: [{ name: "pay", description: "", parameters: {} }], context: [{ description: "city", value: "Rome" }], state: { n: 1 }, forwardedProps: { model: "m" },
   };
-  await answered((await page.submit({ ...fields, messages: [...messages, resultOf("seat", "4A"), resultOf("pay", "free")] }, { threadId })).runId);
+  /** @type {any[]} */
+  const posted = [...messages, resultOf("seat", "4A"), resultOf("pay", "free")];
+  await answered((await page.submit({ ...fields, messages: posted }, { threadId })).runId);
   assert.deepEqual(read, ["", "4A,paid"]);
   assert.deepEqual(inputs[1], { ...inputs[1], ...fields });
 });
