@@ -116,8 +116,8 @@ var nextStep = map[string]string{
 const clockLimit = 2 * time.Second
 
 // Ready asks the node at a URL whether it can serve requests, and compares its clock with this machine's. outage is the level
-// of the finding that it cannot.
-func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage Level) {
+// of the finding that it cannot. An error means that no node has answered, and nothing was reported.
+func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage Level) error {
 	ctx, cancel := context.WithTimeout(ctx, peerPatience)
 	defer cancel()
 	began := time.Now()
@@ -129,12 +129,10 @@ func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage L
 		}
 	}
 	if plain, ok := strings.CutPrefix(url, "https"); ok && errors.Is(err, http.ErrSchemeMismatch) {
-		Ready(ctx, r, hc, "http"+plain, outage) // a proxy in front of the node provides TLS
-		return
+		return Ready(ctx, r, hc, "http"+plain, outage) // a proxy in front of the node provides TLS
 	}
 	if err != nil {
-		r.add(Problem, url, "curl -v "+url+"/healthz", "%v", err)
-		return
+		return err
 	}
 	defer resp.Body.Close()
 	var body struct {
@@ -145,8 +143,7 @@ func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage L
 		} `json:"checks"`
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&body); err != nil || len(body.Checks) == 0 {
-		r.add(Problem, url, "curl -v "+url+"/readyz", "the answer with status %d is not that of a node", resp.StatusCode)
-		return
+		return fmt.Errorf("the answer with status %d is not that of a node", resp.StatusCode)
 	}
 	for _, c := range body.Checks {
 		if !c.OK {
@@ -165,6 +162,7 @@ func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage L
 			r.add(Warning, url, "timedatectl status", "its clock is %s. Times of events and the age of runs follow the clocks of most nodes", describe(off))
 		}
 	}
+	return nil
 }
 
 // clockOffset returns how far another clock is ahead of this machine's, or 0 if they may agree. theirs was read between

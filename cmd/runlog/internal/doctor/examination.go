@@ -28,8 +28,9 @@ type Examination struct {
 	// Implied says that the servers are defaults, or come from a list that can be out of date. So some need not answer.
 	Implied bool
 
-	node  examined    // zero: no node was examined
-	trust *tls.Config // nil: from Access, or the default
+	node       examined    // zero: no node was examined
+	trust      *tls.Config // nil: from Access, or the default
+	misleading []string    // advertised URLs that lead this machine to another node
 }
 
 // Node examines the machine and the data of a node, and greets the other members. unusable is why the node cannot use

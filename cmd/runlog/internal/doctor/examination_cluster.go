@@ -57,7 +57,7 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 		Failures(r, views.Failed, &best.Cluster)
 	}
 	e.settings(ctx, best)
-	e.members(ctx, best)
+	e.members(ctx, views, best)
 }
 
 // config returns the configuration of a client for some servers.
@@ -83,10 +83,31 @@ func (e *Examination) takeCensus(ctx context.Context) (census.Census, error) {
 			others = append(others, url)
 		}
 	}
+	var found []client.ClusterView
 	if cl, err := client.New(e.config(0, others...)); err == nil { // it fails if there are none
-		views.Answers = append(views.Answers, census.Of(cl.ClusterViews(ctx)).Answers...)
+		found = census.Of(cl.ClusterViews(ctx)).Answers
 	}
+	misleading := func(v client.ClusterView) bool { return misleads(best, v) }
+	for _, v := range slices.Concat(views.Answers, found) {
+		if misleading(v) {
+			e.misleading = append(e.misleading, v.Server)
+		}
+	}
+	views.Answers = append(views.Answers, slices.DeleteFunc(found, misleading)...)
 	return views, nil
+}
+
+// misleads reports whether v comes from the address of a member that works, but from another node. The address then means
+// something else here than in the cluster's network, as 127.0.0.1 does at the other end of a tunnel.
+func misleads(best, v client.ClusterView) bool {
+	return v.Cluster.Node != "" && slices.ContainsFunc(best.Cluster.Nodes, func(n client.ClusterNode) bool {
+		return urlOf(best, n) == v.Server && n.Role != "unreachable" && n.Role != "stranger" && !isFrom(v, best, n)
+	})
+}
+
+// isFrom reports whether v is the view of the member n of best. A member that has just joined knows no cluster id yet.
+func isFrom(v, best client.ClusterView, n client.ClusterNode) bool {
+	return v.Cluster.Node == n.ID && (v.Cluster.ClusterID == "" || v.Cluster.ClusterID == best.Cluster.ClusterID)
 }
 
 // urlOf returns the URL of a member in a view, or "" if it has no address to connect to.
@@ -129,20 +150,40 @@ func (e *Examination) settings(ctx context.Context, best client.ClusterView) {
 	}
 }
 
-// members asks each member that runs whether it is ready.
-func (e *Examination) members(ctx context.Context, best client.ClusterView) {
-	var urls []string
+// members asks each member that runs whether it is ready. It prefers the address at which the member has answered, because
+// the advertised one may work only in the cluster's network.
+func (e *Examination) members(ctx context.Context, views census.Census, best client.ClusterView) {
+	hc := &http.Client{Transport: &http.Transport{TLSClientConfig: e.trust, Proxy: http.ProxyFromEnvironment}}
+	defer hc.CloseIdleConnections()
 	for _, n := range best.Cluster.Nodes {
-		if url := urlOf(best, n); n.Role != "unreachable" && url != "" {
-			urls = append(urls, url)
+		url := urlOf(best, n)
+		answer := slices.IndexFunc(views.Answers, func(v client.ClusterView) bool { return isFrom(v, best, n) })
+		if answer >= 0 {
+			url = views.Answers[answer].Server
+		}
+		if n.Role == "unreachable" || url == "" {
+			continue
+		}
+		if answer < 0 && slices.Contains(e.misleading, url) {
+			notChecked(&e.Report, n.ID, url, errors.New("another node answers there"))
+			continue
+		}
+		given := slices.ContainsFunc(views.Failed, func(v client.ClusterView) bool { return v.Server == url })
+		switch err := Ready(ctx, &e.Report, hc, url, outageLevel(&best.Cluster, e.Starting)); {
+		case err == nil:
+			if best.Cluster.Leader != "" {
+				askNodeArchive(ctx, &e.Report, e.config(time.Second, url))
+			}
+		case answer >= 0 || given || cli.Distrust(err) != "":
+			e.Report.add(Problem, url, "curl -v "+url+"/readyz", "%v", err)
+		default:
+			notChecked(&e.Report, n.ID, url, err)
 		}
 	}
-	transport := &http.Transport{TLSClientConfig: e.trust, Proxy: http.ProxyFromEnvironment}
-	defer transport.CloseIdleConnections()
-	for _, url := range urls {
-		Ready(ctx, &e.Report, &http.Client{Transport: transport}, url, outageLevel(&best.Cluster, e.Starting))
-		if best.Cluster.Leader != "" {
-			askNodeArchive(ctx, &e.Report, e.config(time.Second, url))
-		}
-	}
+}
+
+// notChecked reports a member that only its peers can reach.
+func notChecked(r *Report, id, url string, why error) {
+	r.add(Warning, "node "+id, "add an address of "+id+" to --server, or run doctor in the network of the nodes",
+		"not checked: it answers the other nodes, but this machine does not reach it at %s: %v", url, why)
 }
