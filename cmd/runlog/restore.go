@@ -23,7 +23,7 @@ import (
 
 // restoreCmd creates a node of a new cluster. The cluster starts with the state of a backup.
 type restoreCmd struct {
-	File      string   `arg:"" help:"The backup."`
+	File      string   `arg:"" help:"The backup, or - for standard input."`
 	ID        string   `help:"The new node's id." type:"word" required:"" placeholder:"n1"`
 	Data      string   `help:"Directory for the new node's data. It must be empty or missing." required:"" placeholder:"DIR"`
 	Bootstrap []string `help:"All members of the new cluster, with the same list on each node: n1=RAFT@HTTP,…" type:"word" required:"" placeholder:"MEMBER"`
@@ -42,14 +42,14 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if !slices.ContainsFunc(members, func(m raftlog.Member) bool { return m.ID == c.ID }) {
 		return cli.UsageError(fmt.Sprintf("node %s is not in --bootstrap", c.ID))
 	}
-	f, err := os.Open(c.File)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
 	if name, err := occupied(c.Data); err != nil || name != "" {
 		return errors.Join(err, fmt.Errorf("%s contains %s: a backup can only be restored into an empty directory", cli.OneLine(c.Data), cli.OneLine(name)))
 	}
+	f, release, err := c.open(t.In)
+	if err != nil {
+		return err
+	}
+	defer release()
 	info, report, err := fsm.RestoreBackup(ctx, f, fsm.Config{Dir: filepath.Join(c.Data, "state"), Fatal: func(error) {}})
 	if err == nil && info.WasSecure() { // before the log exists, so that the node can never start without the mark
 		err = server.MarkSecure(c.Data)
@@ -71,6 +71,34 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	printArchived(t.Out, &info)
 	c.printOpenRuns(t.Out, &info)
 	return c.printAccess(t.Out, &info)
+}
+
+// open returns the backup as a file, because it is read twice. It copies a pipe to a temporary file, which release removes.
+func (c *restoreCmd) open(stdin io.Reader) (f *os.File, release func(), err error) {
+	if c.File != "-" {
+		f, err = os.Open(c.File)
+		return f, func() { f.Close() }, err
+	}
+	if f, ok := stdin.(*os.File); ok {
+		if cli.IsScreen(f) {
+			return nil, nil, cli.UsageError("standard input is a terminal: add < FILE")
+		}
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return f, func() {}, nil
+		}
+	}
+	if f, err = os.CreateTemp("", "runlog-restore-*"); err != nil {
+		return nil, nil, err
+	}
+	release = func() {
+		f.Close()
+		os.Remove(f.Name())
+	}
+	if _, err := io.Copy(f, stdin); err != nil {
+		release()
+		return nil, nil, fmt.Errorf("restore: copy standard input: %w", err)
+	}
+	return f, release, nil
 }
 
 // printArchived says whether a backup needs the archive.
