@@ -109,3 +109,33 @@ func TestPagesBeyondLoopback(t *testing.T) {
 		t.Errorf("%d %v", w.Code, w.Header())
 	}
 }
+
+// A node in a container rejects the pages of other sites, and serves the other containers and its web UI.
+func TestCheckOrigins(t *testing.T) {
+	t.Parallel()
+	s := NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil)
+	CheckOrigins(s, nil, "n1.example.com:4437", Origin{"https://app.example.com", "app.example.com"})
+	for want, requests := range map[int][]struct{ host, origin string }{
+		200: {
+			{"n1:4437", ""}, {"n1.runlog_default:4437", ""}, {"10.1.2.3:4437", ""}, {"n1.example.com:4437", ""},
+			{"runlog-0.runlog-nodes:4437", ""}, {"runlog.default", ""}, {"runlog.prod.svc", ""}, {"runlog.prod.svc.cluster.local.:4437", ""},
+			{"127.0.0.1:4438", "http://127.0.0.1:4438"}, {"127.0.0.1:4437", "http://localhost:5173"}, {"n1:4437", "http://n1:4437"},
+			{"app.example.com", "https://app.example.com"},
+		},
+		403: {
+			{"127.0.0.1:4437", "https://evil.example"}, {"127.0.0.1:4437", "null"}, {"n1:4437", "http://n1:8080"},
+			{"127.0.0.1:4437", "http://192.0.2.1:4437"}, {"evil.example:4437", "http://evil.example:4437"},
+			{"evil.example.com:4437", ""}, {"EVIL.EXAMPLE.COM.", ""}, {"runlog.svc.example.org", ""}, {"example.github.io", ""}, {"example.za", ""},
+		},
+	} {
+		for _, c := range requests {
+			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "http://"+c.host+"/v1/runs", http.NoBody)
+			if c.origin != "" {
+				r.Header.Set("Origin", c.origin)
+			}
+			if s.Handler.ServeHTTP(w, r); w.Code != want {
+				t.Errorf("%+v: %d, want %d", c, w.Code, want)
+			}
+		}
+	}
+}

@@ -31,7 +31,11 @@ func (c *Config) ports(h http.Handler) (_ []port, err error) {
 	if c.access != nil {
 		serve = gateway.NewSecureServer
 	}
-	ports := []port{{serve(h, c.log, c.Origins...), gateway.Listener(l)}}
+	api := serve(h, c.log, c.Origins...)
+	if c.CheckOrigins {
+		gateway.CheckOrigins(api, c.log, c.AdvertiseHTTP, c.Origins...)
+	}
+	ports := []port{{api, gateway.Listener(l)}}
 	if c.MetricsAddr != "" {
 		open, err := net.Listen("tcp", c.MetricsAddr)
 		if err != nil {

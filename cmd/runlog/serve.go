@@ -52,7 +52,8 @@ type serveCmd struct {
 
 	cli.CredentialFile // for --join through a proxy
 
-	Origins []gateway.Origin `help:"Origins of frontends that may use a node on a loopback address, in addition to localhost: https://app.example.com. With --secure, only these origins may use the node." placeholder:"ORIGIN"`
+	Origins      []gateway.Origin `help:"Origins of frontends that may use a node on a loopback address, in addition to localhost: https://app.example.com. With --secure, only these origins may use the node." placeholder:"ORIGIN"`
+	CheckOrigins bool             `help:"Reject web pages other than those of localhost and --origins on every address, not only on loopback. Use it in a container with a published or forwarded port."`
 
 	WebhookAllow []netip.Prefix `help:"Private or loopback networks to which webhooks of subscriptions may be sent, also over http and by the name of a service." placeholder:"CIDR"`
 
@@ -199,7 +200,8 @@ func (c *serveCmd) config(ctx context.Context) (cfg server.Config, err error) {
 		ID: c.ID, Dir: c.Data, HTTPAddr: c.HTTP, RaftAddr: c.Raft, AdvertiseHTTP: c.AdvertiseHTTP, AdvertiseRaft: c.AdvertiseRaft,
 		MetricsAddr: c.MetricsAddr, DebugAddr: c.DebugAddr, Bootstrap: members, Join: c.Join, NonVoter: !c.Voter,
 		Security: server.Security{Transition: c.Transition, PlainHTTP: c.PlainHTTP, Insecure: c.Insecure},
-		Origins:  c.Origins, WebhookAllow: c.WebhookAllow, LogStore: c.LogStore, Level: event.Level(c.Level), HoldLevel: c.HoldLevel,
+		Origins:  c.Origins, CheckOrigins: c.CheckOrigins, WebhookAllow: c.WebhookAllow,
+		LogStore: c.LogStore, Level: event.Level(c.Level), HoldLevel: c.HoldLevel,
 		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, CommitTimeout: c.CommitTimeout,
 		ScrubInterval: c.ScrubInterval, MinLease: c.MinLease, LongPoll: c.LongPoll, StreamWindow: c.StreamWindow,
 		DiskLowBytes: c.DiskLow << 20, DiskFullBytes: c.DiskFull << 20, NoRepair: !c.Repair, IndexBytes: int64(c.IndexSize << 20),

@@ -4,6 +4,7 @@
 #
 # Programs on this machine use http://127.0.0.1:4437, 4438 and 4439. Programs in other containers of this project use
 # http://n1:4437, http://n2:4437 and http://n3:4437. There is no access control, so the ports are open to this machine only.
+# --check-origins keeps out the sites that its browser visits.
 
 name: runlog
 
@@ -34,19 +35,19 @@ services:
   n1:
     <<: *node
     environment: *environment
-    command: [serve, --id=n1, --data=/var/lib/runlog, "--http=0.0.0.0:4437", "--raft=0.0.0.0:5437", --insecure]
+    command: [serve, --id=n1, --data=/var/lib/runlog, "--http=0.0.0.0:4437", "--raft=0.0.0.0:5437", --insecure, --check-origins]
     ports: ["127.0.0.1:4437:4437"]
     volumes: ["n1:/var/lib/runlog"]
   n2:
     <<: *node
     environment: *environment
-    command: [serve, --id=n2, --data=/var/lib/runlog, "--http=0.0.0.0:4437", "--raft=0.0.0.0:5437", --insecure]
+    command: [serve, --id=n2, --data=/var/lib/runlog, "--http=0.0.0.0:4437", "--raft=0.0.0.0:5437", --insecure, --check-origins]
     ports: ["127.0.0.1:4438:4437"]
     volumes: ["n2:/var/lib/runlog"]
   n3:
     <<: *node
     environment: *environment
-    command: [serve, --id=n3, --data=/var/lib/runlog, "--http=0.0.0.0:4437", "--raft=0.0.0.0:5437", --insecure]
+    command: [serve, --id=n3, --data=/var/lib/runlog, "--http=0.0.0.0:4437", "--raft=0.0.0.0:5437", --insecure, --check-origins]
     ports: ["127.0.0.1:4439:4437"]
     volumes: ["n3:/var/lib/runlog"]
 
