@@ -27,6 +27,11 @@ func read(t *testing.T, path string) manifests {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return decode(t, b)
+}
+
+func decode(t *testing.T, b []byte) manifests {
+	t.Helper()
 	all := manifests{}
 	for document := range bytes.SplitSeq(b, []byte("\n---\n")) {
 		var head struct {

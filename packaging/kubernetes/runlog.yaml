@@ -3,7 +3,7 @@
 #   kubectl create namespace runlog
 #   kubectl apply -n runlog -f runlog.yaml
 #
-# Set the image first. docs/howto/cluster.md explains how to replace and add nodes.
+# Set the image first. docs/howto/kubernetes.md is the guide.
 
 # Each pod reads the file with its name. To replace or add a node, its file gets "join" instead of "bootstrap".
 apiVersion: v1
@@ -151,26 +151,29 @@ spec:
             - --metrics-addr=0.0.0.0:9437
             - --log-format=json
             - --insecure
+            - --check-origins # a browser reaches a forwarded port
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+          envFrom:
+            - secretRef: {name: runlog-archive, optional: true} # the bucket and its credentials
           ports:
             - {name: http, containerPort: 4437}
             - {name: raft, containerPort: 5437}
             - {name: metrics, containerPort: 9437}
-          # A node with a long log needs time before it answers.
+          # The probes use the port that never has TLS. A node with a long log needs time before it answers.
           startupProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /healthz, port: metrics}
             periodSeconds: 2
             failureThreshold: 900
           livenessProbe:
-            httpGet: {path: /healthz, port: http}
+            httpGet: {path: /healthz, port: metrics}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz, port: metrics}
             periodSeconds: 2
             timeoutSeconds: 3
             failureThreshold: 2

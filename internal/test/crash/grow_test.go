@@ -4,11 +4,13 @@ package crash
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -155,6 +157,7 @@ func (g *growth) follow() {
 	g.shell("export RUNLOG_SERVER=" + g.url(single) + "\n" + g.block(n1, "runlog backup"))
 	if g.secure {
 		g.shell(g.block(n1, "secure pki"))
+		g.checkOldHost()
 	}
 	single.Stop()
 	g.serve(n1, g.block(n1, `"bootstrap"`))
@@ -178,5 +181,21 @@ func (g *growth) follow() {
 		if err != nil || uint64(run.Tail) != count.Load() {
 			g.t.Errorf("%s has %d of %d events: %v", n.ID, run.Tail, count.Load(), err)
 		}
+	}
+}
+
+// checkOldHost checks that the guide's new certificate of n1 keeps the address of the installed node. It uses the guide's own
+// addresses, because the nodes of this test share one host.
+func (g *growth) checkOldHost() {
+	g.t.Helper()
+	command := g.blocks[slices.IndexFunc(g.blocks, func(b string) bool { return strings.Contains(b, "secure pki") })]
+	dir := g.t.TempDir()
+	g.shell(fmt.Sprintf("cd %q; runlog secure pki --node n1=127.0.0.1\n%s", dir, command))
+	cert, err := tls.LoadX509KeyPair(filepath.Join(dir, "pki/n1/tls.crt"), filepath.Join(dir, "pki/n1/tls.key"))
+	if err == nil {
+		err = cert.Leaf.VerifyHostname("127.0.0.1")
+	}
+	if err != nil {
+		g.t.Error(err)
 	}
 }
