@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/publicsuffix"
 
 	"github.com/runlog/runlog/gateway/response"
+	"github.com/runlog/runlog/internal/published"
 )
 
 // originGuard protects a node that listens on loopback from web pages of other sites. The browser runs on this
@@ -22,30 +23,19 @@ import (
 //
 // Other programs are not affected. They send neither Origin nor Sec-Fetch-Site, and they use an address or a
 // name of this machine.
+//
+// It also guards a [published] port. There, programs and the web UI may use the names of the node's network, too.
 type originGuard struct {
-	next      http.Handler
-	origins   []Origin // allowed in addition to those of this machine
-	names     []string // of this machine
-	networked bool     // see [CheckOrigins]
-	logger    *slog.Logger
-	logged    atomic.Int64 // when a rejection was last logged, in ns since 1970
+	next    http.Handler
+	origins []Origin // allowed in addition to those of this machine
+	self    string   // this machine's name
+	logger  *slog.Logger
+	logged  atomic.Int64 // when a rejection was last logged, in ns since 1970
 }
 
 func newOriginGuard(next http.Handler, logger *slog.Logger, origins []Origin) *originGuard {
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
 	self, _ := os.Hostname() // on an error, the node has no other name
-	return &originGuard{next: next, origins: origins, names: []string{self}, logger: logger}
-}
-
-// CheckOrigins lets a server reject web pages of other sites on every address, and not only on loopback. A node in a container
-// needs this: it listens on all addresses, and a browser reaches it through a published or forwarded port. Programs and the
-// web UI can still use its advertised address and the names of a private network.
-func CheckOrigins(s *http.Server, logger *slog.Logger, advertised string, origins ...Origin) {
-	g := newOriginGuard(s.Handler, logger, origins)
-	g.names, g.networked = append(g.names, hostname(advertised)), true
-	s.Handler, s.BaseContext = g, nil
+	return &originGuard{next: next, origins: origins, self: self, logger: logger}
 }
 
 // onLoopback is the context key that marks requests to a server on loopback.
@@ -65,7 +55,7 @@ var varyOrigin = []string{"Origin"}
 
 // ServeHTTP implements http.Handler.
 func (g *originGuard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !g.networked && r.Context().Value(onLoopback{}) == nil {
+	if _, isPublished := published.Address(r.Context()); !isPublished && r.Context().Value(onLoopback{}) == nil {
 		g.next.ServeHTTP(w, r)
 		return
 	}
@@ -102,13 +92,16 @@ func allowPreflight(h http.Header, r *http.Request) {
 
 // check returns the reason why a request is rejected, or nil.
 func (g *originGuard) check(r *http.Request) *originRefused {
-	if !g.knowsHost(hostname(r.Host)) {
+	host := hostname(r.Host)
+	advertised, isPublished := published.Address(r.Context())
+	known := g.knowsHost(host) || isPublished && (strings.EqualFold(host, hostname(advertised)) || isPrivateName(host))
+	if !known {
 		return &originRefused{"Host"}
 	}
 	origins := r.Header["Origin"]
 	for _, o := range origins {
 		_, site, _ := strings.Cut(o, "://")
-		ownPage := g.networked && strings.EqualFold(site, r.Host)
+		ownPage := isPublished && strings.EqualFold(site, r.Host)
 		if !ownPage && !isLoopbackOrigin(o) && !isOneOf(o, g.origins) {
 			return &originRefused{"Origin"}
 		}
@@ -134,14 +127,13 @@ var containerHosts = []string{"host.docker.internal", "host.containers.internal"
 // origin. Addresses are safe: a page from an address was served by the machine with that address. Names
 // without a dot, such as those in /etc/hosts, are safe too, because sites have names below a top-level domain.
 func (g *originGuard) knowsHost(host string) bool {
-	if !strings.Contains(strings.TrimSuffix(host, "."), ".") || isLoopbackHost(host) || g.networked && isPrivateName(host) {
+	if !strings.Contains(strings.TrimSuffix(host, "."), ".") || isLoopbackHost(host) {
 		return true
 	}
 	if _, err := netip.ParseAddr(host); err == nil {
 		return true
 	}
-	return slices.ContainsFunc(g.names, func(name string) bool { return strings.EqualFold(name, host) }) ||
-		slices.Contains(containerHosts, strings.ToLower(host)) ||
+	return strings.EqualFold(host, g.self) || slices.Contains(containerHosts, strings.ToLower(host)) ||
 		slices.ContainsFunc(g.origins, func(o Origin) bool { return strings.EqualFold(o.host, host) })
 }
 

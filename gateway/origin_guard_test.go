@@ -5,6 +5,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/internal/published"
 )
 
 // No page of another site reaches a node on loopback.
@@ -113,8 +115,8 @@ func TestPagesBeyondLoopback(t *testing.T) {
 // A node in a container rejects the pages of other sites, and serves the other containers and its web UI.
 func TestCheckOrigins(t *testing.T) {
 	t.Parallel()
-	s := NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil)
-	CheckOrigins(s, nil, "n1.example.com:4437", Origin{"https://app.example.com", "app.example.com"})
+	s := NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil, Origin{"https://app.example.com", "app.example.com"})
+	ctx := published.Mark(t.Context(), "n1.example.com:4437")
 	for want, requests := range map[int][]struct{ host, origin string }{
 		200: {
 			{"n1:4437", ""}, {"n1.runlog_default:4437", ""}, {"10.1.2.3:4437", ""}, {"n1.example.com:4437", ""},
@@ -129,7 +131,7 @@ func TestCheckOrigins(t *testing.T) {
 		},
 	} {
 		for _, c := range requests {
-			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "http://"+c.host+"/v1/runs", http.NoBody)
+			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.host+"/v1/runs", http.NoBody)
 			if c.origin != "" {
 				r.Header.Set("Origin", c.origin)
 			}

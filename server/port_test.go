@@ -1,10 +1,16 @@
 package server
 
 import (
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 )
+
+// onAllAddresses stands for the listener of a container.
+type onAllAddresses struct{ net.Listener }
+
+func (onAllAddresses) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4zero, Port: 4437} }
 
 // Beyond loopback, only CheckOrigins keeps the pages of other sites out.
 func TestCheckOrigins(t *testing.T) {
@@ -15,8 +21,9 @@ func TestCheckOrigins(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ports[0].listener.Close() // the request bypasses it, and so is not on loopback
-		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://n1:4437/v1/runs", http.NoBody)
+		ports[0].listener.Close()
+		ctx := ports[0].BaseContext(onAllAddresses{})
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, "http://n1:4437/v1/runs", http.NoBody)
 		r.Header.Set("Origin", "https://evil.example")
 		if ports[0].Handler.ServeHTTP(w, r); w.Code != want {
 			t.Errorf("CheckOrigins is %t: %d, want %d", check, w.Code, want)
