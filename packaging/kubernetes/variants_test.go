@@ -18,7 +18,7 @@ import (
 func build(t *testing.T, folder string) manifests {
 	t.Helper()
 	if _, err := exec.LookPath("kubectl"); err != nil {
-		t.Skip("needs kubectl: use make prerelease")
+		t.Skip("needs kubectl")
 	}
 	cmd := exec.CommandContext(t.Context(), "kubectl", "kustomize", folder)
 	cmd.Stderr = os.Stderr
