@@ -28,8 +28,9 @@ const frame = {
     // A long text that grows is expensive to format. Drawing takes at most about a third of the time.
     due ??= setTimeout(() => requestAnimationFrame(() => {
       due = undefined;
-      const start = performance.now();
+      const start = performance.now(), focused = /** @type {HTMLElement | null} */ (document.activeElement);
       render(shell(), root);
+      if (focused !== document.activeElement) focused?.focus({ preventScroll: true }); // an element loses the focus when its list moves it
       page.drawn?.();
       rest = start + 3 * (performance.now() - start);
     }), Math.max(0, rest - performance.now()));
@@ -71,10 +72,11 @@ const shell = () => html`
     <nav aria-label="Pages">
       ${link("/ui/", "Runs", section === "" || section === "runs")}
       ${link("/ui/threads", "Threads", section === "threads")}
-      ${link("/ui/interrupts", "Questions", section === "interrupts")}
+      ${link("/ui/interrupts", "Interrupts", section === "interrupts")}
       ${link("/ui/agents", "Agents", section === "agents")}
       ${link("/ui/stats", "Tools and tokens", section === "stats")}
       ${link("/ui/cluster", "Cluster", section === "cluster")}
+      ${link("/docs", "Manual", false)}
     </nav>
     ${searchBox(section === "search" ? frame.query : new URLSearchParams())}
     <span class="connection" role="status" data-live=${String(page.live ?? "")}>${page.live === undefined ? "" : page.live ? "live" : "reconnecting…"}</span>

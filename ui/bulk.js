@@ -231,13 +231,13 @@ function question(batch) {
 /** @param {Batch} batch */
 function questionsChoice(batch) {
   const include = (/** @type {Event} */ e) => batch.includeQuestions(/** @type {HTMLInputElement} */ (e.target).checked);
-  return html`${cancelsQuestions() ? html`<p><label><input type="checkbox" @change=${include}> Cancel open questions, too</label></p>` : nothing}
+  return html`${cancelsQuestions() ? html`<p><label><input type="checkbox" @change=${include}> Cancel open interrupts, too</label></p>` : nothing}
     ${batch.withQuestions ? nothing : openQuestions(batch.questions)}`;
 }
 
 /** @param {number | undefined} n */
 function openQuestions(n) {
-  const fact = n === undefined ? "Questions can still be open" : `${count(n, "question")} ${n === 1 ? "stays" : "stay"} open`;
+  const fact = n === undefined ? "Interrupts can still be open" : `${count(n, "interrupt")} ${n === 1 ? "stays" : "stay"} open`;
   return n === 0 ? nothing : html`<p class="warn" role="status">${fact}. A later approval continues the work.</p>`;
 }
 

@@ -75,7 +75,7 @@ export async function open(frame) {
   frame.show("Runs", () => html`
     <div class="bar"><h1>Runs</h1>
       <div class="choices" role="group" aria-label="Status">${["", ...statuses].map((s) => html`<button aria-pressed=${String((query.get("status") ?? "") === s)}
-        title=${s === "running" ? "All open runs, also those that wait for a host" : nothing} @click=${() => filter("status", s)}>${s === "waiting" ? "waiting for an answer" : s || "all"}</button>`)}</div>
+        title=${s === "running" ? "All open runs, also those that wait for a host" : nothing} @click=${() => filter("status", s)}>${s === "waiting" ? "waiting for a decision" : s || "all"}</button>`)}</div>
       <select aria-label="Waits for" @change=${(/** @type {Event} */ e) => filter("wait", /** @type {HTMLSelectElement} */ (e.target).value)}>
         <option value="">Waits for…</option>${Object.entries(waits).map(([value, words]) => html`<option value=${value} ?selected=${query.get("wait") === value}>Waits for ${words}</option>`)}</select>
       <input aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}

@@ -24,8 +24,8 @@ export const either = (words) => new Intl.ListFormat("en-GB", { type: "disjuncti
  */
 export function status({ status, ended, wait, skipped, takenBy, pendingInterrupts, stoppedBy }) {
   if (status === "failed" && stoppedBy === "timeout") return html`<span class="pill" data-status="failed">timed out</span>`;
-  if (status === "waiting" && pendingInterrupts === 0) return html`<span class="pill" data-status="closed" title="Its questions were answered or withdrawn, or have expired. It waits for nothing">question closed</span>`;
-  if (status === "waiting") return html`<span class="pill" data-status="waiting">waits for an answer</span>`;
+  if (status === "waiting" && pendingInterrupts === 0) return html`<span class="pill" data-status="closed" title="Its interrupts were resolved or cancelled, or have expired. It waits for nothing">interrupt closed</span>`;
+  if (status === "waiting") return html`<span class="pill" data-status="waiting">waits for a decision</span>`;
   if (ended || !wait) return pill(takenBy ? "taken" : skipped ? "skipped" : status);
   return html`<span class="pill" data-wait=${wait.for}>waits for ${awaited(wait.for)}</span>`;
 }

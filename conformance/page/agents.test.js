@@ -107,7 +107,7 @@ test("with UUIDs, each row shows its agent and what it waits for, also on a phon
   const body = JSON.stringify({ type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [{ id: "ok", reason: "approval" }] } });
   await node.fetch(`${url}/v1/runs/${runId}/events`, { method: "POST", body, headers: { authorization: `Bearer ${node.root}`, "run-epoch": "1" } });
   const { page, errors } = await visit("/ui/?prefix=uuid-"), row = page.locator(`tr[data-run-id="${runId}"]`);
-  await row.getByText("waits for an answer").waitFor();
+  await row.getByText("waits for a decision").waitFor();
   for (const width of [1280, 700, 390]) {
     await page.setViewportSize({ width, height: 800 });
     assert.ok(await row.getByRole("link", { name: agent }).evaluate((link) => {

@@ -64,6 +64,6 @@ test("a run that has timed out says so, and so does a child whose question has e
   await page.getByText("The run has timed out. (run_timeout)").waitFor();
   await page.locator(".bar .pill", { hasText: "timed out" }).waitFor();
   await page.goto(`${url}/ui/runs/${encodeURIComponent(child.runId)}`);
-  await page.getByText("Its question has expired, so its call has failed.").waitFor();
+  await page.getByText("Its interrupt has expired, so its call has failed.").waitFor();
   assert.deepEqual(errors, []);
 });

@@ -222,7 +222,30 @@ test("an approval does not count for a question that has replaced the shown one"
     await route.continue();
   });
   await question(page, "same").getByRole("button", { name: "Approve" }).click();
-  await page.getByText("A later turn has replaced this question.").waitFor();
+  await page.getByText("A later turn has replaced this interrupt.").waitFor();
+});
+
+test("an arriving interrupt leaves the focus on Approve, and takes no click that was meant for another", async () => {
+  for (const id of ["old", "mine"]) await ended(await ask(`focus:${id}`, asking({ [id]: {} })));
+  const { page, errors } = await visit("/ui/interrupts?prefix=focus:");
+  const approve = (/** @type {string} */ id) => question(page, id).getByRole("button", { name: "Approve" });
+  await approve("mine").focus();
+  // The page sees one interrupt go and one come at once, so it moves the card between them. Its buttons then rest for ever.
+  await page.evaluate(() => { const now = performance.now(); performance.now = () => now; });
+  let changed = Promise.resolve("");
+  await page.route("**/v1/interrupts?*", (route) => changed.then(() => route.continue()));
+  changed = host.deleteThread("focus:old").then(() => ask("focus:new", asking({ new: {} }))).then(ended);
+  await listed(page, "data-interrupt-id", "mine", "new");
+  assert.ok(await approve("mine").evaluate((button) => button === document.activeElement));
+  await accessible(page);
+
+  const sent = page.waitForRequest((request) => request.method() === "POST");
+  await approve("new").dispatchEvent("click", { detail: 1 });
+  await page.keyboard.press("Enter");
+  assert.equal((await sent).postDataJSON().threadId, "focus:mine");
+  await listed(page, "data-interrupt-id", "new");
+  assert.doesNotMatch(await page.locator("body").ariaSnapshot(), /question|answer/i);
+  assert.deepEqual(errors, []);
 });
 
 test("a thread shows each question with the call that it has asked about", async () => {
@@ -240,7 +263,7 @@ test("a thread shows each question with the call that it has asked about", async
 test("the list of questions answers those of a run together, and the thread says who did", async () => {
   const id = await ended(await ask("ask:two", asking({ first: {}, second: {}, late: { expiresAt: "2020-01-01T00:00:00Z" } })));
   const { page, errors } = await visit("/ui/interrupts?prefix=ask:&status=expired", await ticket("desk", "create"));
-  await question(page, "late").getByText("Nobody can answer it any more.").waitFor();
+  await question(page, "late").getByText("Nobody can decide on it any more.").waitFor();
   assert.equal(await page.getByRole("button", { name: "Approve" }).count(), 0);
   await page.getByRole("button", { name: "open", exact: true }).click();
   await listed(page, "data-interrupt-id", "first", "second");
@@ -252,8 +275,8 @@ test("the list of questions answers those of a run together, and the thread says
 
   await question(page, "first").getByRole("button", { name: "Approve" }).click();
   await question(page, "first").getByRole("button", { name: "Approve", pressed: true }).waitFor();
-  await question(page, "second").getByText("Another answer").click();
-  await question(page, "second").getByLabel("Answer as JSON").fill('{"approved":false,"ticket":12345678901234567890}');
+  await question(page, "second").getByText("Another decision").click();
+  await question(page, "second").getByLabel("Decision as JSON").fill('{"approved":false,"ticket":12345678901234567890}');
   await question(page, "second").getByRole("button", { name: "Send" }).click();
   await listed(page, "data-interrupt-id", "third");
   await darkAndNarrow(page);
@@ -264,20 +287,20 @@ test("the list of questions answers those of a run together, and the thread says
   await page.getByRole("link", { name: "ask:two", exact: true }).click();
   await question(page, "first").getByText(/Approved by desk \(key \w+\)/).waitFor();
   assert.match(await question(page, "second").innerText(), /Denied by desk[^]*12345678901234567890/);
-  assert.match(await question(page, "late").innerText(), /Withdrawn by desk/);
+  assert.match(await question(page, "late").innerText(), /Cancelled by desk/);
   assert.equal(await page.locator("tr[data-run-id]").count(), 2);
   await accessible(page);
   await staysText(page, errors);
   await page.goto(`${url}/ui/runs?status=waiting&threadId=ask:two`);
-  assert.equal(await page.locator(`[data-run-id="${id}"] .pill`).innerText(), "question closed");
+  assert.equal(await page.locator(`[data-run-id="${id}"] .pill`).innerText(), "interrupt closed");
   await page.getByRole("link", { name: id, exact: true }).click();
-  await page.getByText("Ended with a question, which is no longer open.").waitFor();
+  await page.getByText("Ended with an interrupt, which is no longer open.").waitFor();
 });
 
 test("only a credential with write gets the buttons of a restricted question", async () => {
   const id = await ended(await ask("restricted", asking({ large: { needs: "write" } })));
   const customer = await visit(`/ui/runs/${id}`, await ticket("customer-7", "create"));
-  await customer.page.getByText("Only a key or ticket with write can answer it.").waitFor();
+  await customer.page.getByText("Only a key or ticket with write can decide on it.").waitFor();
   assert.equal(await customer.page.getByRole("button", { name: "Approve" }).count(), 0);
   const { page } = await visit("/ui/threads/restricted", await ticket("manager", "create", "write"));
   await question(page, "large").getByText('"order": "large').waitFor();
@@ -352,7 +375,7 @@ test("below level 9, the page offers nothing that the cluster would refuse or ig
   await page.getByRole("link", { name: id, exact: true }).click();
   await page.locator(".timeline .call").waitFor();
   assert.equal(await page.getByRole("button", { name: "Retry" }).count(), 0);
-  await page.getByRole("link", { name: "Questions" }).click();
+  await page.getByRole("link", { name: "Interrupts" }).click();
   await page.getByText("This list needs a cluster of level 9.").waitFor();
   assert.deepEqual(requests.filter((address) => /\/v1\/(interrupts|.*metadata\.)/.test(address)), []);
   assert.deepEqual(errors, []);

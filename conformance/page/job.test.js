@@ -42,3 +42,33 @@ test("a job shows its input, its result, the instructions of its model, and the 
   await page.getByRole("region", { name: "Result" }).getByText("in order").waitFor();
   assert.deepEqual(errors, []);
 });
+
+test("the steps of a job have the whole page until it has a message", async (t) => {
+  const log = runlog(cluster.urls);
+  t.after(() => log.close());
+  let speak = () => {};
+  const asked = new Promise((resolve) => { speak = () => resolve(null); });
+  void log.serve(async (run) => {
+    await run.step("count", () => 3);
+    await run.step("report", (step) => asked.then(() => step.text("There are three.")));
+  }, { agent: "counter" });
+  await log.ask({ shelf: 7 }, { runId: "stock", agent: "counter" });
+  await applied();
+
+  const { page, errors } = await open("/ui/runs/stock");
+  const step = page.locator('li[data-step^="count"]'), share = () => page.getByRole("tabpanel").evaluate((panel) => panel.clientWidth / innerWidth);
+  await step.waitFor();
+  assert.ok(await share() > 0.9);
+  assert.ok(await page.getByText("Nothing was said yet").isHidden());
+  await accessible(page);
+
+  const phone = await open("/ui/runs/stock", { prepare: darkAndNarrow });
+  await phone.page.getByRole("tab", { name: "Steps", selected: true }).waitFor();
+  await phone.page.close();
+
+  speak();
+  await page.getByRole("log").getByText("There are three.").waitFor();
+  await step.waitFor();
+  assert.ok(await share() < 0.5);
+  assert.deepEqual(errors, []);
+});

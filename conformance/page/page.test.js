@@ -131,7 +131,7 @@ test("a withdrawn answer leaves a mark, and is there before that moment", async 
     await mark.waitFor();
     await log.getByText("host-b").waitFor(); // the name is in no event, so it can come later
     assert.equal(await same(page, "withdrawn"), 11);
-    assert.match(await log.innerText(), /order\?[^]*An answer was withdrawn[^]*host-b took over[^]*It arrives on Monday/);
+    assert.match(await log.innerText(), /order\?[^]*A reply was withdrawn[^]*host-b took over[^]*It arrives on Monday/);
     assert.equal(await page.locator(".timeline [data-withdrawn]").count(), 1);
     await page.getByRole("row").getByText("RUN_FINISHED").waitFor();
     assert.equal(await page.locator('[role=row][data-offset="9"]').count(), 0); // a step record
@@ -199,7 +199,7 @@ test("questions are answered once, and a run can be cancelled", async () => {
   await first.page.getByRole("button", { name: "Approve" }).click();
   await first.page.waitForURL(/\/ui\/runs\/(?!asks)/);
   await second.page.getByRole("button", { name: "Deny" }).click();
-  await second.page.getByRole("alert").getByText(/already answered/).waitFor();
+  await second.page.getByRole("alert").getByText(/already decided/).waitFor();
   const thread = await api("/v1/threads/pay");
   assert.equal(thread.runs.length, 2);
   assert.equal(thread.interrupts[0].status, "resolved");

@@ -179,14 +179,14 @@ test("a cancel of the list says how many questions stay open, and can cancel the
   await ask("bill-3", "Pay it", { agent: "billing" });
   const { page, errors } = await open("/ui/?agent=billing"), dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Cancel all…" }).click();
-  await dialog.getByText("2 questions stay open.").waitFor();
+  await dialog.getByText("2 interrupts stay open.").waitFor();
   await accessible(page);
   await dialog.getByRole("button", { name: "Cancel 1 run" }).click();
   await dialog.getByRole("heading", { name: "Done" }).waitFor();
-  await dialog.getByText("2 questions stay open.").waitFor();
+  await dialog.getByText("2 interrupts stay open.").waitFor();
   await dialog.getByRole("button", { name: "Close" }).click();
   await page.getByRole("button", { name: "Cancel all…" }).click();
-  await dialog.getByLabel("Cancel open questions, too").check();
+  await dialog.getByLabel("Cancel open interrupts, too").check();
   await dialog.getByRole("button", { name: "Cancel 2 runs" }).click();
   await dialog.getByRole("heading", { name: "Done" }).waitFor();
   assert.equal(await dialog.getByRole("status").count(), 0);

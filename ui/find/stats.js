@@ -73,7 +73,7 @@ function statuses(stats) {
   /** @type {Stats["runs"]} */
   const runs = { ...stats.runs, running: (stats.runs.running ?? 0) - queued, queued };
   const reasons = Object.entries(stats.waits ?? {}).map(([wait, n]) => `${number(n)} for ${awaited(wait)}`).join(", ");
-  const label = (/** @type {string} */ status) => html`<b>${number(runs[status])}</b> ${status}${status === "queued" ? ` (${reasons})` : status === "waiting" ? " (ended with a question)" : ""}`;
+  const label = (/** @type {string} */ status) => html`<b>${number(runs[status])}</b> ${status}${status === "queued" ? ` (${reasons})` : status === "waiting" ? " (ended with an interrupt)" : ""}`;
   const present = Object.entries(runs).filter(([, n]) => n > 0).sort(([, a], [, b]) => b - a);
   return html`<div class="caption"><h2>Runs</h2>${legend(present.map(([status]) => status), label)}</div>
     <div class="whole">${stack(Object.fromEntries(present), sum(present, ([, n]) => n))}</div>`;

@@ -16,12 +16,12 @@ const refusals = [false, null, 0, "", "false"];
 export const isAnswered = ({ status }) => status === "resolved" || status === "cancelled";
 
 /** @param {Question[]} questions */
-export const answered = (questions) => questions.length === 0 ? nothing : html`<ul class="answered" aria-label="Answered questions">${questions.map(line)}</ul>`;
+export const answered = (questions) => questions.length === 0 ? nothing : html`<ul class="answered" aria-label="Decided interrupts">${questions.map(line)}</ul>`;
 
 /** @param {Question} asked */
 function line(asked) {
   const { response, answeredBy, byRunId, toolCall } = asked, approved = typeof response === "boolean" ? response : /** @type {any} */ (response)?.approved;
-  const verdict = asked.status === "cancelled" ? "Withdrawn" : approved === true ? "Approved" : refusals.includes(approved) ? "Denied" : "Answered";
+  const verdict = asked.status === "cancelled" ? "Cancelled" : approved === true ? "Approved" : refusals.includes(approved) ? "Denied" : "Resolved";
   const text = JSON.stringify(response) ?? "", saysMore = !/^(|true|false|\{"approved":(true|false)\})$/.test(text);
   return html`<li data-interrupt-id=${asked.interruptId} data-status=${asked.status} data-verdict=${verdict}>${origin(asked)}
     <p class="asked" dir="auto">${wording(asked)}</p>

@@ -19,6 +19,9 @@ const takeoverMs = 60_000;
 /** When another question takes the place of one, its buttons rest for this many ms. A click may be meant for the old one. */
 const settleMs = 1000;
 
+/** The focus moves with its button, so a key cannot hit the wrong one. @param {MouseEvent} click */
+const isByKey = (click) => click.detail === 0 && click.target === document.activeElement;
+
 /** @satisfies {{[name: string]: Answer}} */
 const answers = {
   approve: { name: "Approve", status: "resolved", payload: '{"approved":true}' },
@@ -55,12 +58,12 @@ function requestOf({ threadId, runId }, given) {
 
 /** @param {unknown} error */
 function refusal(error) {
-  if (!(error instanceof Problem)) return "The node does not answer at the moment. Your answer may have arrived.";
+  if (!(error instanceof Problem)) return "The node does not answer at the moment. Your decision may have arrived.";
   if (error.body?.interruptStatus === "replaced") {
-    return error.body.toolCallId ? "A later turn has replaced this call, so it cannot be approved." : "A later turn has replaced this question. Read it again.";
+    return error.body.toolCallId ? "A later turn has replaced this call, so it cannot be approved." : "A later turn has replaced this interrupt. Read it again.";
   }
-  if (error.code === "interrupt_not_pending") return error.body?.interruptStatus === "expired" ? "This question has expired." : "This question was already answered.";
-  return error.status === 403 ? "Your key or ticket may not answer this question." : error.message;
+  if (error.code === "interrupt_not_pending") return error.body?.interruptStatus === "expired" ? "This interrupt has expired." : "This interrupt was already decided.";
+  return error.status === 403 ? "Your key or ticket may not decide on this interrupt." : error.message;
 }
 
 /** An agent expects the answers to all questions of a run together. So they are sent when the reader has chosen the last one. */
@@ -90,8 +93,11 @@ export class Cards {
     const runs = [...new Set(questions.map((q) => q.runId))].map((runId) => questions.filter((q) => q.runId === runId));
     return repeat(runs, (ofRun) => ofRun[0].runId, (ofRun) => html`<section class="questions" data-open=${String(ofRun.some((q) => q.status === "pending"))}>
       ${origin(ofRun[0])}${repeat(ofRun, keyOf, (asked) => this.#card(asked, ofRun))}
-      ${this.#together(ofRun).length > 1 ? html`<p class="dim together">These ${count(this.#together(ofRun).length, "answer")} are sent together when you have chosen the last one.</p>` : nothing}</section>`);
+      ${this.#together(ofRun).length > 1 ? html`<p class="dim together">These ${count(this.#together(ofRun).length, "decision")} are sent together when you have chosen the last one.</p>` : nothing}</section>`);
   }
+
+  /** Whether the buttons rest. They are never `disabled`, because that takes the focus from them. */
+  get #settling() { return performance.now() < this.#shown.stillUntil; }
 
   /** The questions that need a choice. @param {Question[]} ofRun */
   #together(ofRun) { return ofRun.filter((q) => q.status === "pending"); }
@@ -99,22 +105,23 @@ export class Cards {
   /** @param {Question} asked @param {Question[]} ofRun */
   #card(asked, ofRun) {
     const left = expiry(asked) - Date.now(), expired = asked.status === "expired";
-    return html`<div class="question" role="group" data-interrupt-id=${asked.interruptId} data-status=${asked.status} aria-label="Question">
+    return html`<div class="question" role="group" data-interrupt-id=${asked.interruptId} data-status=${asked.status} aria-label="Interrupt">
       <p class="asked" dir="auto">${wording(asked)}</p>
       <p class="terms">${needsWrite(asked) ? html`<span class="pill">needs write</span>` : nothing}
         ${expired ? html`<span class="pill">expired</span>` : left > 0 ? html`<span>expires in ${roughly(left)}</span>` : nothing}</p>
       ${asked.toolCall ? html`<div class="wanted"><span class="name">${asked.toolCall.name}</span>${output(asked.toolCall.arguments ?? "")}</div>` : nothing}
-      ${may("create", { threadId: asked.threadId }) ? this.#buttons(asked, ofRun) : html`<p class="dim">Your key or ticket may not answer questions.</p>`}</div>`;
+      ${may("create", { threadId: asked.threadId }) ? this.#buttons(asked, ofRun) : html`<p class="dim">Your key or ticket may not decide on interrupts.</p>`}</div>`;
   }
 
   /** @param {Question} asked @param {Question[]} ofRun */
   #buttons(asked, ofRun) {
     const chosen = this.#chosen.get(keyOf(asked)), several = this.#together(ofRun).length > 1;
     const button = (/** @type {Answer} */ answer, name = answer.name) => html`<button type="button" class=${answer === answers.approve && !several ? "primary" : ""}
-      ?disabled=${this.#sending || performance.now() < this.#shown.stillUntil} aria-pressed=${several ? String(chosen === answer) : nothing} @click=${() => this.#choose(asked, answer, ofRun)}>${name}</button>`;
-    const withdraw = button(answers.withdraw, "Withdraw the question");
-    if (asked.status === "expired") return html`<div class="bar"><span class="dim">Nobody can answer it any more.</span>${this.#together(ofRun).length > 0 ? nothing : withdraw}</div>`;
-    if (needsWrite(asked) && !may("write", { threadId: asked.threadId })) return html`<div class="bar"><span class="dim">Only a key or ticket with <code>write</code> can answer it.</span>${withdraw}</div>`;
+      aria-disabled=${String(this.#sending || this.#settling)} aria-pressed=${several ? String(chosen === answer) : nothing}
+      @click=${(/** @type {MouseEvent} */ e) => (!this.#settling || isByKey(e)) && this.#choose(asked, answer, ofRun)}>${name}</button>`;
+    const withdraw = button(answers.withdraw, "Cancel the interrupt");
+    if (asked.status === "expired") return html`<div class="bar"><span class="dim">Nobody can decide on it any more.</span>${this.#together(ofRun).length > 0 ? nothing : withdraw}</div>`;
+    if (needsWrite(asked) && !may("write", { threadId: asked.threadId })) return html`<div class="bar"><span class="dim">Only a key or ticket with <code>write</code> can decide on it.</span>${withdraw}</div>`;
     /** @param {SubmitEvent} e */
     const other = (e) => {
       e.preventDefault();
@@ -124,9 +131,9 @@ export class Cards {
     };
     return html`<div class="bar">${button(answers.approve)}${button(answers.deny)}
       ${copyCurl(() => curl("/v1/runs", requestOf(asked, this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? answers.approve]))))}
-      <details><summary>Another answer</summary><form @submit=${other}>
-        <textarea name="answer" aria-label="Answer as JSON" rows="3" spellcheck="false">{"approved": true}</textarea>
-        <button ?disabled=${this.#sending} aria-pressed=${several ? String(chosen?.name === "Send") : nothing}>Send</button> ${withdraw}</form></details></div>`;
+      <details><summary>Another decision</summary><form @submit=${other}>
+        <textarea name="answer" aria-label="Decision as JSON" rows="3" spellcheck="false">{"approved": true}</textarea>
+        <button aria-disabled=${String(this.#sending)} aria-pressed=${several ? String(chosen?.name === "Send") : nothing}>Send</button> ${withdraw}</form></details></div>`;
   }
 
   /** @param {Question} asked @param {Answer} answer @param {Question[]} ofRun */

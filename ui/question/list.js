@@ -10,7 +10,7 @@ import { Cards } from "./cards.js";
 /** @import { Frame, Question } from "../types.d.ts" */
 
 /** The statuses of the API, with their words. @type {{[status: string]: string}} */
-const statuses = { pending: "open", expired: "expired", resolved: "answered", cancelled: "withdrawn" };
+const statuses = { pending: "open", expired: "expired", resolved: "resolved", cancelled: "cancelled" };
 
 /** How many questions the page looks for at first, and with each click. */
 const step = 50;
@@ -18,8 +18,8 @@ const step = 50;
 /** @param {Frame} frame */
 export async function open(frame) {
   if (!isUpgraded()) {
-    frame.show("Questions", () => html`<div class="bar"><h1>Questions</h1></div>
-      <p class="note">${needsUpgrade("This list")} Until then, the <a href="/ui/runs?status=waiting">waiting runs</a> show their questions.</p>`);
+    frame.show("Interrupts", () => html`<div class="bar"><h1>Interrupts</h1></div>
+      <p class="note">${needsUpgrade("This list")} Until then, the <a href="/ui/runs?status=waiting">waiting runs</a> show their interrupts.</p>`);
     return;
   }
   const { query } = frame, status = () => query.get("status") || "pending";
@@ -46,17 +46,17 @@ export async function open(frame) {
   };
   const cards = new Cards(frame, again, (runId) => { next = runId; });
 
-  frame.show("Questions", () => html`<section class="inbox">
-    <div class="bar"><h1>Questions</h1>
+  frame.show("Interrupts", () => html`<section class="inbox">
+    <div class="bar"><h1>Interrupts</h1>
       <div class="choices" role="group" aria-label="Status">${Object.entries(statuses).map(([value, words]) => html`<button aria-pressed=${String(status() === value)}
         @click=${() => filter("status", value === "pending" ? "" : value)}>${words}</button>`)}</div>
       <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
         @input=${(/** @type {InputEvent} */ e) => filter("prefix", /** @type {HTMLInputElement} */ (e.target).value)}>
       <span class="space"></span>${copyCurl(() => curl(path()))}</div>
     ${!found ? html`<p class="empty">Loading…</p>` : html`${cards.draw(found.questions.filter((q) => !isAnswered(q)))}${answered(found.questions.filter(isAnswered))}
-      ${found.questions.length > 0 ? nothing : html`<p class="empty">There is no ${statuses[status()]} question.</p>`}
-      ${found.more ? html`<button @click=${() => { most += step; again(); }}>More questions</button>` : nothing}`}
-    ${next ? html`<p class="note sent" role="status" data-tone="good">Your answer was sent. <a href="/ui/runs/${encodeURIComponent(next)}">See the run that has it</a>.</p>` : nothing}</section>`);
+      ${found.questions.length > 0 ? nothing : html`<p class="empty">There is no ${statuses[status()]} interrupt.</p>`}
+      ${found.more ? html`<button @click=${() => { most += step; again(); }}>More interrupts</button>` : nothing}`}
+    ${next ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a href="/ui/runs/${encodeURIComponent(next)}">See the run that has it</a>.</p>` : nothing}</section>`);
 
   const reload = soon(load, frame.fail);
   await followChanges(frame, ({ change }) => /^(created|waiting|ended|deleted|purged)$/.test(change) && reload());

@@ -7,9 +7,9 @@ import { either } from "../waiting.js";
 
 /** Why the questions of a child are closed, by `stoppedBy`. */
 const closedBy = new Map([
-  ["timeout", "Its time was over before its question got an answer."],
-  ["expiry", "Its question has expired, so its call has failed."],
-  ["caller", "Its question was withdrawn, because a run above it was cancelled."],
+  ["timeout", "Its time was over before its interrupt got a decision."],
+  ["expiry", "Its interrupt has expired, so its call has failed."],
+  ["caller", "Its interrupt was cancelled, because a run above it was cancelled."],
 ]);
 
 /** Says in a sentence why the cluster has stopped a run. It is undefined if the status or the error says all. @param {Run} run */

@@ -18,7 +18,7 @@ export function toldParts(step, told) {
 }
 
 /** @param {ModelAnswer} answer */
-export const answerPart = ({ text, calls = [] }) => html`<dt>Answer</dt><dd data-answer>${text ? html`<pre class="prose" tabindex="0">${bare(text)}</pre>` : nothing}
+export const answerPart = ({ text, calls = [] }) => html`<dt>Reply</dt><dd data-answer>${text ? html`<pre class="prose" tabindex="0">${bare(text)}</pre>` : nothing}
   ${calls.map((c) => html`<p>calls <span class="name">${c.name}</span></p>${c.arguments ? output(c.arguments) : nothing}`)}</dd>`;
 
 /** An answer in one line. @param {ModelAnswer} answer */

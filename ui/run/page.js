@@ -33,11 +33,12 @@ export function runPage(view) {
   const what = sentence(moment, live, view.outline?.waitAt(moment.offset), found !== undefined);
   const steps = live ? view.steps.steps : stepsAt(view.steps.steps, moment.offset, run.updatedAt);
   const names = Object.entries(tabs).filter(([key]) => key !== "steps" || view.steps.steps.length > 0), usual = names[1][0];
-  const tab = names.some(([key]) => key === view.tab) ? view.tab : view.narrow ? "transcript" : usual;
+  const silent = hasOnlySteps(view);
+  const tab = names.some(([key]) => key === view.tab) ? view.tab : view.narrow && !silent ? "transcript" : usual;
   const beside = tab === "transcript" ? usual : tab; // a wide page has the transcript, too
   const counts = /** @type {{[tab: string]: number}} */ ({ steps: steps.length, tools: moment.tools.length });
   const now = live && !run.ended ? Date.now() : run.updatedAt, imported = importOf(run);
-  return html`<section class="run" data-run-id=${view.id} data-status=${run.status} data-offset=${moment.offset} ?data-answered=${run.pendingInterrupts === 0}>
+  return html`<section class="run" data-run-id=${view.id} data-status=${run.status} data-offset=${moment.offset} ?data-answered=${run.pendingInterrupts === 0} ?data-silent=${silent}>
     <div class="bar">
       <h1>${view.id}</h1>${status(live ? run : { ...run, wait: undefined })}
       ${run.threadId === view.id ? nothing : html`<a class="thread" href="/ui/threads/${encodeURIComponent(run.threadId)}" title="The thread of this run">${run.threadId}</a>`}
@@ -73,6 +74,11 @@ export function runPage(view) {
       <div class="panel" id="panel" role="tabpanel" aria-labelledby="tab-${beside}" tabindex="0">${panel(view, beside, moment, steps, now)}</div>
     </div>
     ${keyList()}</section>`;
+}
+
+/** Whether a run has steps, but no messages. The whole run counts, so that the slider keeps the layout. @param {RunView} view */
+function hasOnlySteps({ steps, outline, live, moment }) {
+  return steps.steps.length > 0 && !outline?.messages.length && (live?.moment ?? moment).messages.length === 0;
 }
 
 /** The shown moment, and the questions of the run as they are now. When none is open, no call is pending. @param {RunView} view */

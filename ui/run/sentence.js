@@ -20,7 +20,7 @@ const quiet = 3000, long = 10_000;
 export function sentence({ run, tools }, live, waitsFor, explained) {
   const now = live ? Date.now() : run.updatedAt, stopped = live ? whyItStopped(run) : undefined;
   if (stopped) return { text: stopped, tone: run.ended ? "" : "warn" };
-  if (run.status === "waiting") return run.pendingInterrupts === 0 ? { text: "Ended with a question, which is no longer open.", tone: "" } : { text: "Waits for an answer.", tone: "warn" };
+  if (run.status === "waiting") return run.pendingInterrupts === 0 ? { text: "Ended with an interrupt, which is no longer open.", tone: "" } : { text: "Waits for a decision.", tone: "warn" };
   if (run.takenBy && run.ended) return { text: "An older run of its thread has taken its messages. They are in the transcript of that run.", tone: "" };
   if (run.skipped && run.ended) return { text: "Was cancelled before its turn. Its messages are in no history.", tone: "" };
   if (run.error && !(explained && run.error.code === "agent_failed")) return { text: run.error.message + (run.error.code ? ` (${run.error.code})` : ""), tone: "bad" };

@@ -125,7 +125,7 @@ function takeover(epoch, outline) {
 /** The link leads to the last moment at which the message was there. @param {Writing} m */
 function withdrawal(m) {
   return html`<p class="withdrawn" role="note" data-withdrawn-id=${m.messageId}>
-    ${m.role === "reasoning" ? "Reasoning" : "An answer"} was withdrawn at ${clock(m.lastAt)} <a href="?at=${m.lastOffset}">Show it</a></p>`;
+    ${m.role === "reasoning" ? "Reasoning" : "A reply"} was withdrawn at ${clock(m.lastAt)} <a href="?at=${m.lastOffset}">Show it</a></p>`;
 }
 
 /**
