@@ -2039,17 +2039,34 @@ paths:
     get:
       operationId: getManualPage
       tags: [service]
-      summary: The documentation of this node's version, as a web page.
+      summary: The documentation of this node's version, as a web page or as Markdown.
       parameters:
-        - {name: page, in: path, required: true, description: "A path below docs, for example howto/monitor.md.", schema: {type: string}}
+        - {name: page, in: path, required: true, description: "A path below docs, for example howto/monitor.md. Its Markdown is source/docs/howto/monitor.md. The page search finds sections.", schema: {type: string}}
+        - {name: q, in: query, description: "For the page search: the words that a section must have. The first 10 words and 200 characters count.", schema: {type: string}}
       responses:
+        "302":
+          description: The address of the page's Markdown, if Accept begins with text/markdown.
         "200":
           description: The page.
           content:
+            text/markdown:
+              schema: {type: string}
             text/html:
               schema: {type: string}
         "404":
           description: There is no such page.
+          content:
+            text/plain:
+              schema: {type: string}
+        default: {$ref: "#/components/responses/Problem"}
+  /llms.txt:
+    get:
+      operationId: getManualIndex
+      tags: [service]
+      summary: An index of the documentation for coding agents.
+      responses:
+        "200":
+          description: A relative link to the Markdown of each page.
           content:
             text/plain:
               schema: {type: string}

@@ -50,7 +50,7 @@ func TestEveryRouteIsClosed(t *testing.T) {
 	h := start(t, secured(root))
 	public := map[string]bool{
 		"GET /": true, "GET /healthz": true, "GET /readyz": true, "GET /openapi.json": true, "GET /js/client.tgz": true,
-		"GET /python/": true, "GET /python/:file": true,
+		"GET /python/": true, "GET /python/:file": true, "GET /llms.txt": true,
 
 		"OPTIONS /v1/stream/*name": true, "OPTIONS /streams/*name": true,
 	}

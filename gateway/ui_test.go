@@ -68,4 +68,5 @@ func TestManual(t *testing.T) {
 	h.must(200, "GET", "/docs/howto/alarms/rules.yml", "")
 	h.must(404, "GET", "/docs/nowhere.md", "")
 	h.must(404, "GET", "/docs/../go.mod", "")
+	h.must(404, "GET", "/docs/source/go.mod", "")
 }

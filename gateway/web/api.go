@@ -40,6 +40,7 @@ func (API) Routes(route request.Router) {
 		return redirect(c, http.StatusFound, "docs/README.md")
 	})
 	route(http.MethodGet, "/docs/*page", access.Nothing, getManual)
+	route(http.MethodGet, "/llms.txt", access.Nothing, getManualIndex)
 }
 
 // compactOpenAPI returns the description of the API without the indentation of its file.
@@ -65,6 +66,6 @@ func getLinks(c *gin.Context) error {
 		`"transcript":"/v1/runs/{runId}/transcript","tools":"/v1/runs/{runId}/tools","state":"/v1/runs/{runId}/state",`+
 		`"lease":"/v1/runs/{runId}/lease","lock":"/v1/locks/{name}","stream":"/v1/stream/{name}",`+
 		`"threads":"/v1/threads","thread":"/v1/threads/{threadId}","search":"/v1/search","stats":"/v1/stats","changes":"/v1/changes","cluster":"/v1/cluster","backup":"/v1/backup",`+
-		`"page":"/ui","docs":"/docs","openapi":"/openapi.json","javascript":"/js/client.tgz","python":"/python/`+currentWheel().name+`",`+
+		`"page":"/ui","docs":"/docs","llms":"/llms.txt","openapi":"/openapi.json","javascript":"/js/client.tgz","python":"/python/`+currentWheel().name+`",`+
 		`"healthz":"/healthz","readyz":"/readyz","metrics":"/metrics"}}`))
 }

@@ -14,11 +14,12 @@ import (
 
 	"github.com/runlog/runlog/docs"
 	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/js"
+	"github.com/runlog/runlog/python"
 )
 
-// A reader behind a proxy with a path reaches each page by links. No link, heading, picture or old address is dead.
-func TestManualLinks(t *testing.T) {
-	t.Parallel()
+// behindProxy serves the routes below the path /runlog.
+func behindProxy(t *testing.T) *httptest.Server {
 	router := gin.New()
 	API{}.Routes(func(method, path string, _ request.Need, handle request.Handler) {
 		router.Handle(method, "/runlog"+path, func(c *gin.Context) {
@@ -28,7 +29,14 @@ func TestManualLinks(t *testing.T) {
 		})
 	})
 	proxy := httptest.NewServer(router)
-	defer proxy.Close()
+	t.Cleanup(proxy.Close)
+	return proxy
+}
+
+// A reader behind a proxy with a path reaches each page by links. No link, heading, picture or old address is dead.
+func TestManualLinks(t *testing.T) {
+	t.Parallel()
+	proxy := behindProxy(t)
 	root, reader := proxy.URL+"/runlog/docs", manualReader{t: t, client: proxy.Client(), read: map[string]string{}}
 
 	reader.follow(root)
@@ -54,8 +62,49 @@ func TestManualLinks(t *testing.T) {
 		}
 	}
 	reader.follow(root + "/")
+	reader.follow(root + "/search?q=lease")
 	for name := range docs.Moved {
 		reader.follow(root + "/" + name)
+	}
+}
+
+// A coding agent gets each page as Markdown, by a link of llms.txt or by its Accept header.
+func TestManualAsMarkdown(t *testing.T) {
+	t.Parallel()
+	proxy := behindProxy(t)
+	root, reader := proxy.URL+"/runlog/", manualReader{t: t, client: proxy.Client(), read: map[string]string{}}
+	reader.load(root + "llms.txt")
+	for _, link := range regexp.MustCompile(`\]\((.*?)\)`).FindAllStringSubmatch(reader.read[root+"llms.txt"], -1) {
+		reader.load(root + link[1])
+	}
+	for folder, files := range map[string]fs.FS{"docs/": docs.Pages, "js/": js.Package, "python/": python.Package} {
+		err := fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, err error) error {
+			if err != nil || !strings.HasSuffix(name, ".md") {
+				return err
+			}
+			want, err := fs.ReadFile(files, name)
+			if reader.read[root+"docs/source/"+folder+name] != string(want) {
+				t.Errorf("llms.txt does not lead to %s", folder+name)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, root+"docs/howto/chat.md", http.NoBody)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Accept", "text/markdown, text/html")
+	answer, err := proxy.Client().Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	if kind := answer.Header.Get("Content-Type"); kind != "text/markdown; charset=utf-8" {
+		t.Errorf("%s has the type %s", answer.Request.URL, kind)
 	}
 }
 

@@ -139,6 +139,9 @@ var routes = map[string]Route{
 	"GET /ui":       {FreeQuery: true},
 	"GET /ui/*path": {FreeQuery: true},
 
+	// The manual
+	"GET /docs/*page": {Query: words("q")},
+
 	// Test kits
 	"POST /v1/test/skip":  {Fields: words("ms")},
 	"POST /v1/test/clock": {Fields: words("round waiting waitMs")},

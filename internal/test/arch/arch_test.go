@@ -96,6 +96,7 @@ var parts = map[string][]string{
 
 	"gateway/internal/absent":  {"event"},
 	"gateway/internal/prefer":  {},
+	"gateway/internal/manual":  {"docs", "js", "python"},
 	"gateway/internal/review":  {"event", "gateway/flow", "gateway/replica"},
 	"gateway/internal/names":   {"gateway/internal/prefer", "gateway/response"},
 	"gateway/internal/summary": {"event", "projection", "raftlog", "gateway/response", "gateway/request", "gateway/replica", "internal/memory"},
@@ -116,7 +117,7 @@ var parts = map[string][]string{
 	"gateway/skip":     {"event", "gateway/access", "gateway/response", "gateway/flow", "gateway/request"},
 	"gateway/search":   {"event", "projection/words", "gateway/access", "gateway/response", "gateway/request", "gateway/replica"},
 	"gateway/admin":    {"event", "raftlog", "gateway/access", "gateway/response", "gateway/flow", "gateway/request", "gateway/replica"},
-	"gateway/web":      {"docs", "js", "python", "ui", "internal/version", "gateway/access", "gateway/response", "gateway/request"},
+	"gateway/web":      {"docs", "js", "python", "ui", "internal/version", "gateway/internal/manual", "gateway/access", "gateway/response", "gateway/request"},
 }
 
 // homes says where an engine may be imported; tests may use rapid everywhere.
@@ -129,7 +130,7 @@ var homes = map[string][]string{
 	"github.com/gin-gonic/gin":             {"gateway", "cmd/runlog"},
 	"github.com/minio/":                    {"archive/bucket"},
 	"github.com/parquet-go/":               {"archive/tables"},
-	"github.com/yuin/goldmark":             {"gateway/web"},
+	"github.com/yuin/goldmark":             {"gateway/internal/manual"},
 	"go.opentelemetry.io/":                 {"server/tracing"},
 	"github.com/netresearch/go-cron":       {"internal/timetable"},
 	"github.com/alecthomas/kong":           {"cmd/runlog"},

@@ -1,0 +1,72 @@
+package manual
+
+import (
+	"fmt"
+	"html"
+	"slices"
+	"strings"
+)
+
+const (
+	shownHits    = 50
+	excerptWords = 40
+)
+
+// Search returns the page /docs/search, which links the sections with all words of a text.
+func Search(text string) ([]byte, error) {
+	text = fmt.Sprintf("%.*s", maxQueryChars, text)
+	q := newQuery(text)
+	hits, err := find(q)
+	if err != nil {
+		return nil, err
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "<h1>Search</h1>\n<p>%s</p>\n<ol class=\"hits\">\n", outcome(q, len(hits)))
+	for _, h := range hits[:min(len(hits), shownHits)] {
+		label := h.page.title()
+		if h.section.level > 1 {
+			label += " › " + h.section.heading
+		}
+		fmt.Fprintf(&b, "<li><a href=\"%s#%s\">%s</a><p>%s</p></li>\n",
+			nameOf(h.page.file), h.section.anchor, html.EscapeString(label), excerpt(q, h.passage))
+	}
+	b.WriteString("</ol>\n")
+	return frame{title: "Search", query: text, main: b.String()}.render(), nil
+}
+
+func outcome(q query, hits int) string {
+	switch {
+	case len(q.stems) == 0:
+		return "Type the words that you look for."
+	case hits == 0:
+		return `No section has all these words. Try fewer words, or those of <a href="reference/glossary.md">the glossary</a>.`
+	case hits == 1:
+		return "One section matches."
+	case hits > shownHits:
+		return fmt.Sprintf("%d sections match. These are the best %d.", hits, shownHits)
+	}
+	return fmt.Sprintf("%d sections match.", hits)
+}
+
+// excerpt returns the words around the first match in a passage, as HTML with the matches marked.
+func excerpt(q query, passage string) string {
+	words := strings.Fields(passage)
+	matches := func(word string) bool { return q.fit(fold(word)) > 0 }
+	from := max(0, min(slices.IndexFunc(words, matches)-excerptWords/4, len(words)-excerptWords))
+	to := min(from+excerptWords, len(words))
+	var shown []string
+	if from > 0 {
+		shown = append(shown, "…")
+	}
+	for _, word := range words[from:to] {
+		markup := html.EscapeString(word)
+		if matches(word) {
+			markup = "<mark>" + markup + "</mark>"
+		}
+		shown = append(shown, markup)
+	}
+	if to < len(words) {
+		shown = append(shown, "…")
+	}
+	return strings.Join(shown, " ")
+}

@@ -1,0 +1,77 @@
+package manual
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// entry is a section with its folded texts. The manual is small enough to read all entries for each search.
+type entry struct {
+	page          page
+	section       section
+	heading, text string // text includes the page's title and the heading
+	passages      []string
+}
+
+var allEntries = sync.OnceValues(func() (entries []*entry, err error) {
+	pages, err := allPages()
+	for _, p := range pages {
+		for _, s := range p.sections {
+			e := &entry{page: p, section: s, heading: fold(s.heading)}
+			for _, passage := range s.passages {
+				e.passages = append(e.passages, fold(passage))
+			}
+			e.text = fold(p.title()) + e.heading + strings.Join(e.passages, "")
+			entries = append(entries, e)
+		}
+	}
+	return entries, err
+})
+
+// hit is a section that has all words of a query.
+type hit struct {
+	*entry
+	score   float64
+	passage string // the one that fits best
+}
+
+// weights put a guide before the reference, and both before the pages for contributors.
+var weights = map[string]float64{guides: 1, reference: 0.9, forContributors: 0.4}
+
+// find returns the hits of a query, the best first.
+func find(q query) (hits []hit, err error) {
+	if len(q.stems) == 0 {
+		return nil, nil
+	}
+	entries, err := allEntries()
+	for _, e := range entries {
+		if h, ok := e.match(q); ok {
+			hits = append(hits, h)
+		}
+	}
+	slices.SortStableFunc(hits, func(a, b hit) int { return cmp.Compare(b.score, a.score) })
+	return hits, err
+}
+
+// match scores a section by its heading, by its best passage, and by how much of its text is about the query.
+func (e *entry) match(q query) (h hit, ok bool) {
+	var density float64 // below 1
+	for _, stem := range q.stems {
+		count := float64(strings.Count(e.text, stem))
+		if count == 0 {
+			return hit{}, false
+		}
+		density += count / (count + 1 + float64(len(e.text))/1000) / float64(len(q.stems))
+	}
+	var best float64
+	for i, passage := range e.passages {
+		if fit := q.fit(passage); i == 0 || fit > best {
+			best, h.passage = fit, e.section.passages[i]
+		}
+	}
+	heading := q.fit(e.heading)
+	h.entry, h.score = e, (heading+max(heading, best)+density)*weights[e.page.part()]
+	return h, true
+}
