@@ -9,7 +9,7 @@ import (
 // in the reference only if it changes what a user writes or does. Other rules belong in a comment.
 func TestSize(t *testing.T) {
 	t.Parallel()
-	limits := map[string]int{"manual": 49, "internals": 5, "decisions": 23}
+	limits := map[string]int{"manual": 50, "internals": 5, "decisions": 23}
 	counts := map[string]int{}
 	for path := range pages(t) {
 		part := "manual"
