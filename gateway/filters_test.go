@@ -25,6 +25,9 @@ func TestFiltersAreApplied(t *testing.T) {
 	keeps := map[string]string{"prefix": "bob:", "threadId": "bob:t", "agent": "bob", "metadata.NAME": "bob", "tool": "bob:tool", "until": "9000000000000", "q": "hello"}
 	drops := map[string]string{"status": "cancelled", "since": "9000000000000", "until": "1", "lease": "held", "wait": "host", "minDurationMs": "9000000"}
 	for _, r := range h.gw.routes() {
+		if !strings.HasPrefix(r.path, "/v1/") {
+			continue // only the API has filters. The q of /docs searches the manual
+		}
 		route, filters := r.method+" "+r.path, appliedFilters(r.method, r.path)
 		shows := func(values map[string]string) bool {
 			query := url.Values{}
