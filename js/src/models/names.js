@@ -7,6 +7,7 @@ import { isModelCall, spareAmong } from "../records/replies.js";
 import { unwrapped } from "../records/shared-texts.js";
 import { warnOnce } from "../warnings.js";
 import { failRun } from "./failure.js";
+import { formsOf } from "./forms.js";
 /** @import { ModelRequest, Scope } from "../types.js" */
 
 /**
@@ -29,14 +30,11 @@ const patienceMs = 500;
 /** The same for later ones. */
 const momentMs = 5;
 
-/** A word with a digit, or a UUID, whose parts need not have one. */
-const variable = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-z]+/gi;
-
-/** A time of day, also with its ISO date, or the seconds or milliseconds since 1970. */
-const time = /\d{4}-\d\d-\d\d[T ](?=\d\d:)|\d\d?(?::\d\d){1,2}(?:\.\d+)?|(?<![\d.])[12]\d{9}(?:\d{3})?(?:\.\d+)?(?!\d)/g;
-
 /** @param {unknown[]} parts */
 const short = async (...parts) => (await digest(JSON.stringify(parts))).slice(0, 8);
+
+/** shortWith is `short` with one more string, which is escaped already. @param {unknown[]} parts @param {string} form */
+const shortWith = async (parts, form) => (await digest(`${JSON.stringify(parts).slice(0, -1)},"${form}"]`)).slice(0, 8);
 
 /** questionOf returns the first digest. @param {Pick<ModelRequest, "format" | "body" | "streams">} request */
 function questionOf({ format, body, streams }) {
@@ -57,12 +55,12 @@ export async function wasAsked({ past }, format, body) {
 
 /** @param {ModelRequest} request @returns {Promise<Digests>} */
 export function digestsOf({ format, url, body, text, streams }) {
-  const whole = short(url.host, text), timeless = text.replace(time, "");
+  const { shape, timeless, whole } = formsOf(text), exact = shortWith([url.host], whole);
   return Promise.all([
     questionOf({ format, body, streams }),
-    short(url.pathname, body.model, text.replace(variable, (word) => (/\d/.test(word) ? "" : word))),
-    timeless === text ? whole : short(url.host, timeless),
-    whole,
+    shortWith([url.pathname, body.model], shape),
+    timeless.length === whole.length ? exact : shortWith([url.host], timeless),
+    exact,
   ]);
 }
 

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from .._events import Json, dicts_in, parse_object
 from ._anthropic import Anthropic
 from ._chat import Chat
+from ._forms import hash_forms
 from ._gemini import Gemini
 from ._responses import Responses
 from ._wire import Wire
@@ -28,14 +29,6 @@ _BEDROCK = re.compile(r"/model/.+/(converse|converse-stream|invoke|invoke-with-r
 _RETRIEVAL = re.compile(r"/responses/([^/]+)/?$")
 _SECRET_NAME = re.compile("auth|key|token|secret|cookie|sig|credential|^code$", re.IGNORECASE)
 _SHORTEST_SECRET = 8
-_UUID = r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}"  # its parts need not have a digit
-_WORD_WITH_DIGIT = re.compile(rf"{_UUID}|(?<![0-9A-Za-z])[A-Za-z]*[0-9][0-9A-Za-z]*")
-# A time of day, also with its ISO date, or the seconds or milliseconds since 1970.
-# The first digit stands before the alternatives, so that the search passes quickly over the base64 of pictures.
-_TIME = re.compile(
-    r"\d(?=[\d:])(?:\d{3}-\d\d-\d\d[T ](?=\d\d:)|\d?(?::\d\d){1,2}(?:\.\d+)?"
-    r"|(?<=[12])(?<![\d.].)\d{9}(?:\d{3})?(?:\.\d+)?(?!\d))"
-)
 
 
 class Digests(NamedTuple):
@@ -64,8 +57,7 @@ class ModelRequest:
         """Whether the frames of a stream are a JSON array, and no events."""
         self._secrets = sorted(secrets, key=len, reverse=True)
         turn = wire(body).turn()
-        forms = json.dumps(turn), _WORD_WITH_DIGIT.sub("", self.text), _TIME.sub("", self.text), self.text
-        self.digests = Digests(*map(digest, forms))
+        self.digests = Digests(digest(json.dumps(turn)), *(one[:8] for one in hash_forms(self.text)))
 
     def without_secrets(self, text: str) -> str:
         """Errors can quote a key."""

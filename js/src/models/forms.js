@@ -1,0 +1,56 @@
+// The forms of a request that its digests cover. A request repeats most of an earlier one, so only its new blocks are searched.
+import { Cache } from "../platform/cache.js";
+
+/**
+ * @typedef {Object} Forms each is the content of a JSON string
+ * @property {string} shape without the words that have a digit
+ * @property {string} timeless without times
+ * @property {string} whole
+ */
+
+/** A word with a digit, or a UUID, whose parts need not have one. */
+const variable = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-z]+/gi;
+
+/** A time of day, also with its ISO date, or the seconds or milliseconds since 1970. */
+const time = /\d{4}-\d\d-\d\d[T ](?=\d\d:)|\d\d?(?::\d\d){1,2}(?:\.\d+)?|(?<![\d.])[12]\d{9}(?:\d{3})?(?:\.\d+)?(?!\d)/g;
+
+const blockChars = 8192;
+/**
+ * The end of a block. No pattern above reaches across its last character. A near quote or backslash comes first: these are rare,
+ * so the later blocks stay the same when a clock changes its length.
+ */
+const blockEnd = /[^"\\]{0,4096}["\\]|.*?(?:["\\,/]|[a-z] |$)/sy;
+
+/** @type {Cache<Forms>} */
+const searched = new Cache();
+
+/** formsOf returns the forms of a request's body. @param {string} text @returns {Forms} */
+export function formsOf(text) {
+  const forms = { shape: "", timeless: "", whole: "" };
+  for (let start = 0, end; start < text.length; start = end) {
+    blockEnd.lastIndex = start + blockChars;
+    end = blockEnd.test(text) ? blockEnd.lastIndex : text.length;
+    const { shape, timeless, whole } = (end < text.length ? searchOnce : search)(text.slice(start, end));
+    forms.shape += shape;
+    forms.timeless += timeless;
+    forms.whole += whole;
+  }
+  return forms;
+}
+
+/** @param {string} block */
+function searchOnce(block) {
+  let forms = searched.get(block);
+  if (!forms) searched.set(structuredClone(block), (forms = search(block)), 4 * block.length); // a slice would keep its whole request
+  return forms;
+}
+
+/** @param {string} block @returns {Forms} */
+function search(block) {
+  const whole = escaped(block), timeless = block.replace(time, "");
+  const shape = escaped(block.replace(variable, (word) => (/\d/.test(word) ? "" : word)));
+  return { shape, timeless: timeless === block ? whole : escaped(timeless), whole };
+}
+
+/** @param {string} text */
+const escaped = (text) => JSON.stringify(text).slice(1, -1);
