@@ -123,6 +123,27 @@ async def test_a_connection_is_used_again_only_after_a_whole_answer(transport: T
     assert connections[:2] == [[b"/base/a", b"/base/b", b"/base/hang"], [b"/base/c"]]
 
 
+async def test_an_answer_can_take_longer_than_the_limit_for_silence(
+    transport: Transport, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    loop, wanted, body = asyncio.get_running_loop(), asyncio.Semaphore(0), b""
+    now = loop.time
+    monkeypatch.setattr(loop, "time", lambda: now() + 200 * len(body))  # each byte takes 200 s
+
+    async def trickle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await answering(b"HTTP/1.0 200 OK\r\n\r\n")(reader, writer)
+        while await wanted.acquire():
+            writer.write(b"x")
+
+    async with listening(trickle) as node:
+        answer = await transport.send(Request("GET", node, "/", [], b"", 300))
+        for _ in range(5):
+            wanted.release()
+            body += await answer.next_chunk()
+        await answer.close()
+    assert body == b"xxxxx"
+
+
 async def test_a_node_with_a_name(transport: Transport, monkeypatch: pytest.MonkeyPatch) -> None:
     resolve = socket.getaddrinfo
     monkeypatch.setattr(socket, "getaddrinfo", lambda _, *rest, **options: resolve("127.0.0.1", *rest, **options))
