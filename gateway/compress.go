@@ -13,9 +13,28 @@ import (
 
 // compress returns next with compressed JSON answers (gzip or zstd) for clients that accept them.
 func compress(next http.Handler) (http.Handler, error) {
+	usual, err := compressWith(next, gzip.BestSpeed, true)
+	if err != nil {
+		return nil, err
+	}
+	// The fast levels find no repetition in the base64 of a photo, and then leave it as it is. Huffman codes save a quarter.
+	attachments, err := compressWith(next, gzip.HuffmanOnly, false)
+	if err != nil {
+		return nil, err
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/attachments") {
+			attachments.ServeHTTP(w, r)
+			return
+		}
+		usual.ServeHTTP(w, r)
+	}), nil
+}
+
+func compressWith(next http.Handler, gzipLevel int, offersZstd bool) (http.Handler, error) {
 	wrap, err := gzhttp.NewWrapper(
-		gzhttp.EnableZstd(true),
-		gzhttp.CompressionLevel(gzip.BestSpeed),
+		gzhttp.EnableZstd(offersZstd),
+		gzhttp.CompressionLevel(gzipLevel),
 		gzhttp.SuffixETag(request.CompressedETag), // a compressed answer needs its own strong ETag
 	)
 	if err != nil {
