@@ -1421,6 +1421,7 @@ paths:
                         createdBy: {$ref: "#/components/schemas/Creator"}
                         input: {type: object, additionalProperties: true, description: "The input of RUN_STARTED. It is absent, like messages, if the response would be too large or too late."}
                         messages: {$ref: "#/components/schemas/Messages"}
+                        runIds: {type: array, items: {$ref: "#/components/schemas/Id"}, description: "With messages: the runs of their branch, oldest first. It is absent if the transcript has missingRunId, or more than 500 runs."}
                         metadata: {type: object, additionalProperties: true, description: "The metadata of the run, or an empty object. If it is absent, read the run."}
                         records: {type: array, maxItems: 0, items: {type: object, additionalProperties: true}, description: "Present, like earlier, only if the host need not read the step records, because there are none."}
                         earlier: {type: array, maxItems: 0, items: {type: object, additionalProperties: true}}

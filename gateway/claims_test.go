@@ -104,7 +104,7 @@ func TestQueueOfAThread(t *testing.T) {
 
 	h.has(h.must(202, "POST", "/v1/runs/b/cancel", ""), "status", `"cancelled"`, "skipped", "true")
 	h.end("a", asksQuestion)
-	h.has(h.claim(""), "runs.#.runId", `["c"]`, "runs.0.messages.#.id", `["a","c"]`, "runs.0.input.messages.0.id", `"c"`)
+	h.has(h.claim(""), "runs.#.runId", `["c"]`, "runs.0.messages.#.id", `["a","c"]`, "runs.0.runIds", `["a","c"]`, "runs.0.input.messages.0.id", `"c"`)
 	h.end("c", `{"type":"RUN_ERROR","message":"m"}`)
 	h.has(h.get("/v1/threads/t"), "queued", "[]", "messages.#.id", `["a","c"]`, "interrupts.0.status", `"cancelled"`, "interrupts.0.byRunId", `"c"`)
 	for _, path := range []string{"/v1/runs/c/transcript?scope=thread", "/v1/runs/c/transcript?scope=branch", "/v1/threads/t/transcript"} {

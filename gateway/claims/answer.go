@@ -24,6 +24,9 @@ const (
 	beginningsShare = 10 // they get at most a tenth of the lease
 )
 
+// maxRunIDs limits the runs of a branch that an answer names. A thread can have very many runs without messages.
+const maxRunIDs = 500
+
 // stayMs is how long a host may keep a run that only waits for children, to save the replay after the next one. Such a run uses
 // no place of its host or of its limit. But it uses one in the concurrency of its agent, so the runs of such agents cannot stay.
 const stayMs = 60_000
@@ -34,6 +37,7 @@ type claimedRun struct {
 	ExpiresInMs int64           `json:"expiresInMs"`
 	Input       json.RawMessage `json:"input,omitempty"`
 	Messages    json.RawMessage `json:"-"`                  // see encodeAnswer
+	RunIDs      []event.RunID   `json:"runIds,omitempty"`   // of the branch of Messages
 	Metadata    json.RawMessage `json:"metadata,omitempty"` // {} if the run has none
 	// These are empty lists if the host need not read the run's step records, and absent otherwise.
 	Records json.RawMessage `json:"records,omitempty"`
@@ -54,7 +58,7 @@ func (api *API) answer(c *gin.Context, got taken, r *claiming) error {
 	defer cancel()
 	if len(runs) > 0 && api.State.Log.WaitApplied(ctx, got.index) == nil {
 		for i, left := 0, beginningsBytes; i < len(runs) && api.addBeginning(ctx, &runs[i], left, r); i++ {
-			left -= len(runs[i].Input) + len(runs[i].Messages) + len(runs[i].Metadata)
+			left -= len(runs[i].Input) + len(runs[i].Messages) + len(runs[i].Metadata) + sizeOf(runs[i].RunIDs)
 		}
 	}
 	clock := api.State.Runs.Clock()
@@ -129,6 +133,7 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 		return false
 	}
 	var page event.Page
+	var runIDs []event.RunID
 	input, messages := []byte("{}"), []byte(nil)
 	free, err := api.Folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
 		if page, err = api.Runs.Records(ctx, first, 0, 1, 1); err != nil || len(page.Records) == 0 {
@@ -145,6 +150,7 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 		short := wanted.summary.Of(branch, api.State.Runs.Roster().HadConversations(firstHead.StartedAt))
 		if size := short.Transcript.Size(); size-len(input) <= wanted.messageBytes && short.NextSummary(wanted.summary.Limits) == nil {
 			messages = projection.AppendHistory(make([]byte, 0, size), short.Transcript)
+			runIDs = runIDsOf(&branch)
 		}
 		return messages, nil
 	})
@@ -152,16 +158,35 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 		return false
 	}
 	free()
-	if len(input)+len(messages)+len(head.Metadata) > most {
+	if len(input)+len(messages)+len(head.Metadata)+sizeOf(runIDs) > most {
 		return false
 	}
-	if r.Input, r.Messages, r.Metadata = input, messages, head.Metadata; len(r.Metadata) == 0 {
+	if r.Input, r.Messages, r.RunIDs, r.Metadata = input, messages, runIDs, head.Metadata; len(r.Metadata) == 0 {
 		r.Metadata = json.RawMessage("{}")
 	}
 	if api.hasNoSteps(ctx, r, page.Records[0]) {
 		r.Records, r.Earlier = json.RawMessage("[]"), json.RawMessage("[]")
 	}
 	return true
+}
+
+// runIDsOf returns the runs of a branch, or nil if one is missing or they are too many.
+func runIDsOf(branch *projection.ThreadFold) []event.RunID {
+	if branch.Missing != "" || len(branch.Runs) > maxRunIDs {
+		return nil
+	}
+	ids := make([]event.RunID, len(branch.Runs))
+	for i := range ids {
+		ids[i] = branch.Runs[i].RunID
+	}
+	return ids
+}
+
+func sizeOf(ids []event.RunID) (bytes int) {
+	for _, id := range ids {
+		bytes += len(id)
+	}
+	return bytes
 }
 
 // hasNoSteps reports whether a run certainly has no step records, and continues no steps of other runs.
