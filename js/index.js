@@ -117,8 +117,8 @@ export class Runlog extends PageClient {
     const maxTakeovers = hold.served ? Infinity : this.#settings.maxTakeovers;
     const maxCutOffs = this.#isInvocation ? this.#settings.maxTakeovers : Infinity;
     const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, maxCutOffs, globalHooks: this.#settings.globalHooks, draining: this.#draining.signal, level: this._level, tenant: this._tenant });
-    const history = () => steps.keep(async () => {
-      const { messages, interrupts } = await readQuestion(this._nodes, hold, options.input);
+    const history = (/** @type {unknown} */ caller) => steps.keep(async () => {
+      const { messages, interrupts } = await readQuestion(this._nodes, hold, { input: options.input, forAdapter: caller === steps.approved });
       return this._tenant.received({ messages: await steps.completed(messages), interrupts });
     });
     const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, scheduledAt, agent, metadata, tail: hold.tail, history, ...steps.context() };

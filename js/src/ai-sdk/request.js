@@ -45,24 +45,29 @@ import { answerId, chosenIds, sameCall } from "./ui-messages.js";
  * send creates the run for the last messages of a chat.
  * @param {Client} log
  * @param {ChatRequest} request
+ * @param {Thread} [thread] if the caller has just read it
  * @returns {Promise<Reply>}
  */
-export async function send(log, request) {
+export async function send(log, request, thread) {
   const last = request.messages.at(-1);
   if (!last) throw new TypeError("the chat has no message to send");
   if (last.role === "assistant") {
-    const reply = await sendDecisions(log, request);
+    const reply = await sendDecisions(log, request, thread ?? (await threadOf(log, request)));
     if (!reply.runId) await checkAlreadyApproved(log, request.chatId, last);
     return reply;
   }
   for (let retries = 3; ; retries--) {
     try {
-      return { runId: await sendQuestion(log, request), messageId: answerId(last), parts: [] };
+      return { runId: await sendQuestion(log, request, thread), messageId: answerId(last), parts: [] };
     } catch (error) {
       if (retries === 0 || !hasCode(error, "interrupt_not_pending")) throw error; // another tab was faster
+      thread = undefined;
     }
   }
 }
+
+/** @type {(log: Client, request: ChatRequest) => Promise<Thread>} */
+const threadOf = (log, { chatId }) => readThread(log._nodes, log._tenant.inCluster(chatId));
 
 /**
  * cancel resolves when a run has ended.
@@ -114,11 +119,12 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
  * sendQuestion follows the plan for the last message, and returns the id of its run.
  * @param {Client} log
  * @param {ChatRequest} request
+ * @param {Thread} [known]
  * @returns {Promise<string>}
  */
-async function sendQuestion(log, request) {
+async function sendQuestion(log, request, known) {
   const { chatId, asking, signal } = request;
-  const [thread, canQueue] = await Promise.all([readThread(log._nodes, log._tenant.inCluster(chatId)), log._level.has(claimsLevel)]);
+  const [thread, canQueue] = await Promise.all([known ?? threadOf(log, request), log._level.has(claimsLevel)]);
   const plan = await planFor(log, request, thread), editsQueue = plan.unqueued.length > 0;
   const runId = plan.repeats ?? (await (editsQueue ? editQueued(log, request, thread, plan) : start(log, request, thread, plan, canQueue)));
   if (!runId) return sendQuestion(log, request);
@@ -162,12 +168,12 @@ function withRowVersion(messages, { cursor }) {
  * sendDecisions continues the last answer.
  * @param {Client} log
  * @param {ChatRequest} request
+ * @param {Thread} thread
  * @returns {Promise<Reply>}
  */
-async function sendDecisions(log, request) {
+async function sendDecisions(log, request, thread) {
   const answer = request.messages.at(-1);
   const reply = { messageId: answer.id, parts: answer.parts };
-  const thread = await readThread(log._nodes, log._tenant.inCluster(request.chatId));
   const [run] = thread.runs;
   if (run && !run.ended) return reply;
   const { parent: rewrite, before: edited, replaces } = await planFor(log, request, thread), { branch } = rewrite;

@@ -29,7 +29,7 @@ export async function chatResponse(log, posted, options = {}) {
   const flags = { trusted: flagOf("trusted", trusted), fromTable: flagOf("fromTable", fromTable), fromPage: flagOf("fromPage", fromPage) };
   try {
     const request = requestOf(log._nodes, posted, { answerId, body, onBusy, ...flags });
-    const reply = await inChat(log, request.chatId, { waitMs, signal }, (_, signal) => send(log, { ...request, body, signal, asking: { ...asking, onBusy } }));
+    const reply = await inChat(log, request.chatId, { waitMs, signal }, (thread, signal) => send(log, { ...request, body, signal, asking: { ...asking, onBusy } }, thread));
     const stop = () => reply.runId && log.cancel(reply.runId).catch(console.error);
     if (stopWith?.aborted) await stop();
     stopWith?.addEventListener("abort", stop);

@@ -1,8 +1,9 @@
 // What the user says during an answer reaches the next call of the model.
 import { turn } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
+import { stepsMember } from "../steps/scope.js";
 import { toModelMessages } from "./model-messages.js";
-/** @import { Json, RecordContext } from "../types.js" */
+/** @import { Json, RecordContext, Steps } from "../types.js" */
 
 /** The messages that loops have taken, for a later loop of the same scope. @type {(scope: object) => Json[]} */
 const takenIn = perObject(() => []);
@@ -65,7 +66,9 @@ export class Steering {
    * @param {Json[]} inputs
    */
   async #take(inputs) {
-    const known = new Set([...(await this.#run.history()).messages, ...this.taken].map(({ id }) => id));
+    /** @type {Steps} */
+    const steps = Reflect.get(this.#run, stepsMember);
+    const known = new Set([...(await steps.approved.historyOf(this.#run)).messages, ...this.taken].map(({ id }) => id));
     const { runId, retryOf } = this.#run; // the answer of a retry also has messages of the failed runs
     const isOwn = (/** @type {any} */ { id, role }) => role !== "user" && (String(id).includes(`${runId}-`) || (retryOf !== undefined && role !== "system" && role !== "developer"));
     const messages = inputs.flatMap((input) => input.messages ?? []).filter((message) => !known.has(message.id) && !isOwn(message) && known.add(message.id));

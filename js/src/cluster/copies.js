@@ -272,6 +272,9 @@ function attachmentsIn(value) {
   return value.length < attachmentChars ? [] : value.split(/[^A-Za-z0-9+/=]/).filter(({ length }) => length >= attachmentChars);
 }
 
+/** deepCopy copies a JSON value. Unlike `structuredClone`, it shares the strings. @type {<T>(value: T) => T} */
+export const deepCopy = (value) => withStrings(value, (text) => text);
+
 /**
  * withStrings returns a deep copy of a JSON value with other strings.
  * @param {any} value

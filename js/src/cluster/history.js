@@ -2,9 +2,10 @@
 import { asSent } from "../conversation/call-ids.js";
 import { decisionsIn, isApprovedBy } from "../conversation/questions.js";
 import { hasCode } from "../error.js";
-import { hasSummary, isStepRecord } from "../events.js";
+import { hasSummary } from "../events.js";
 import { checkBranch, resolutionOf, withAskedCalls } from "./asked-calls.js";
-import { copiesOf } from "./copies.js";
+import { copiesOf, deepCopy } from "./copies.js";
+import { withCutOff } from "./cut-off.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
 /** @import { History, Hold, Init, Json, Nodes, RunInfo, ThreadInfo } from "../types.js" */
 
@@ -78,9 +79,14 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
   const path = branchPath(runId, { at, summarized, ...page }), copy = copiesOf(nodes).of(thread.threadId);
   const scope = page ? "page" : summarized ? "short" : "branch"; // one client can read all three in each turn
   const { messages, runIds, nextCursor, messagesOmitted } = await copy.read(path, { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) }, scope);
-  const asking = new Set(at === undefined ? runIds : runIds.slice(0, -1));
-  const interrupts = thread.interrupts.filter((interrupt) => asking.has(interrupt.runId));
+  const interrupts = interruptsOf(thread, at === undefined ? runIds : runIds.slice(0, -1));
   return { messages, runIds, nextCursor, messagesOmitted, interrupts: nextCursor || page?.before ? onPage(interrupts, messages, !page?.before) : interrupts };
+}
+
+/** interruptsOf returns the interrupts that some runs have raised. @param {Thread} thread @param {string[]} runIds */
+function interruptsOf({ interrupts }, runIds) {
+  const asking = new Set(runIds);
+  return interrupts.filter(({ runId }) => asking.has(runId));
 }
 
 /**
@@ -99,21 +105,26 @@ function onPage(interrupts, messages, isNewest) {
  * readQuestion returns the history up to the question of a run, for its host.
  * @param {Nodes} nodes
  * @param {Hold} hold
- * @param {Json} [input] of the run. Its RUN_STARTED need not be in the log yet
+ * @param {object} options
+ * @param {Json} [options.input] of the run. Its RUN_STARTED need not be in the log yet
+ * @param {boolean} options.forAdapter an adapter needs no `cutOff`, and takes the messages with which the agent has begun
  * @returns {Promise<History>}
  */
-export async function readQuestion(nodes, hold, input = {}) {
+export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
   const { runId, threadId, tail, signal } = hold;
   const init = { signal, patienceMs: Infinity };
   const thread = await readThread(nodes, threadId, init), run = { runId, resume: decisionsIn(input) };
-  const branch = await readBranch(nodes, thread, { ...init, runId: firstRunOf(hold), at: Math.min(tail, 1), ...hold.view });
+  const begun = forAdapter && !hold.view && beginnings.get(hold);
+  const branch = begun
+    ? { ...deepCopy(begun), interrupts: interruptsOf(thread, begun.runIds.slice(0, -1)) }
+    : await readBranch(nodes, thread, { ...init, runId: firstRunOf(hold), at: Math.min(tail, 1), ...hold.view });
   const { messages } = branch;
   checkBranch(thread.interrupts, [...branch.runIds, runId], run);
   if (hold.view && hasSummary(messages)) {
     const shown = new Set(onPage(branch.interrupts, messages, true));
     branch.interrupts = branch.interrupts.filter((asked) => shown.has(asked) || asked.byRunId === runId || resolutionOf(asked, run));
   }
-  const interrupts = await withAskedCalls(nodes, await withCutOff(nodes, branch, init), run, init);
+  const interrupts = await withAskedCalls(nodes, forAdapter ? branch.interrupts : await withCutOff(nodes, threadId, branch, init), run, init);
   if (tail > 0) return { messages, interrupts };
   const known = new Set(messages.map(({ id }) => id));
   return {
@@ -123,30 +134,6 @@ export async function readQuestion(nodes, hold, input = {}) {
       return answer ? { ...asked, status: answer.status, response: answer.payload, byRunId: runId } : asked;
     }),
   };
-}
-
-/**
- * withCutOff returns the interrupts of a branch. It marks those whose answer an earlier run has begun to act on. That run
- * has failed, was cancelled or was lost, so the cluster has opened the interrupt again.
- * @param {Nodes} nodes
- * @param {Branch} branch
- * @param {Init} init
- */
-async function withCutOff(nodes, { interrupts, runIds }, init) {
-  /** The ids of the interrupts that a run has answered, if it has begun a step. @type {Map<string, string[]>} */
-  const actedOn = new Map();
-  const marked = [];
-  for (const asked of interrupts) {
-    const between = runIds.slice(runIds.indexOf(asked.runId) + 1, runIds.findIndex((id) => id === asked.byRunId)); // -1 leaves out this run
-    for (const runId of between.filter((id) => !actedOn.has(id))) {
-      // Middleware can write some events before the first step.
-      const { events } = await nodes.json(runPath(runId, "/events?limit=100&consistency=linearizable"), init);
-      const answers = events.some((/** @type {any} */ { event }) => isStepRecord(event)) ? (events[0].event.input?.resume ?? []) : [];
-      actedOn.set(runId, answers.flatMap((/** @type {any} */ { interruptId, status }) => (status === "resolved" ? [interruptId] : [])));
-    }
-    marked.push(between.some((runId) => actedOn.get(runId)?.includes(asked.interruptId)) ? { ...asked, cutOff: true } : asked);
-  }
-  return marked;
 }
 
 /**
@@ -163,15 +150,21 @@ export async function readInput(nodes, hold) {
 /** The runs of a run's branch, if its host has read them. @type {WeakMap<Hold, string[]>} */
 export const branchRuns = new WeakMap();
 
+/** The branch up to the question of a run, as its agent has got it. @type {WeakMap<Hold, Omit<Branch, "interrupts">>} */
+const beginnings = new WeakMap();
+
 /**
- * readMessages returns the messages up to the question of a run.
+ * readMessages returns the messages up to the question of a run. It reads them unless its claim has brought them.
  * @param {Nodes} nodes
  * @param {Hold} hold
+ * @param {{ messages?: Json[], runIds?: string[] }} [claimed]
  * @returns {Promise<History["messages"]>}
  */
-export async function readMessages(nodes, hold) {
-  const path = runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable");
-  const { messages, runIds } = await copiesOf(nodes).of(hold.threadId).read(path, { signal: hold.signal, patienceMs: Infinity }, "branch");
+export async function readMessages(nodes, hold, claimed) {
+  const path = runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable"), init = { signal: hold.signal, patienceMs: Infinity };
+  const { messages, runIds } = claimed?.messages ? claimed : await copiesOf(nodes).of(hold.threadId).read(path, init, "branch");
+  if (!runIds) return messages;
+  beginnings.set(hold, { messages: deepCopy(messages), runIds }); // the agent may change its own
   if (firstRunOf(hold) === hold.runId) branchRuns.set(hold, runIds);
   return messages;
 }

@@ -19,6 +19,7 @@ import { Clock } from "./clock.js";
  * @property {Json} [input] absent if the answer would have been too large or too slow
  * @property {Json[]} [messages] the same, and if they are long
  * @property {Json} [metadata] the same. An older node never sends it
+ * @property {string[]} [runIds] of the branch of `messages`, if the node names them
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted
  * @typedef {{ runId: string, epoch: number }} Lease
  */

@@ -142,7 +142,7 @@ export class Serving {
     const nodes = this.#log._nodes, agent = summarizing(this.#agent, summarize, run.messages), { tail } = hold;
     const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
     const { runId, threadId, done } = this.#log._start(hold, agent, { input, onTakeover, result }, async (steps) => {
-      const messages = summarize ? [] : await steps.completed(run.messages ?? (await readMessages(nodes, hold)));
+      const messages = summarize ? [] : await steps.completed(await readMessages(nodes, hold, run));
       const { metadata = {} } = run.metadata ? run : await readRun(nodes, run.runId, { signal: hold.signal, patienceMs: Infinity });
       const inputs = await inputsOf(nodes, hold, input, declared);
       hold.signal.throwIfAborted();

@@ -73,9 +73,9 @@ export class ApprovedCalls {
     this.#expected.set(call.id, call);
   }
 
-  /** historyOf is `run.history()` for an adapter. Only an own loop may go on after an outdated approval. @param {{ history(): Promise<History> }} run */
+  /** historyOf is `run.history()` for an adapter. Only an own loop may go on after an outdated approval. @param {{ history(caller: ApprovedCalls): Promise<History> }} run */
   historyOf(run) {
-    return run.history().catch((error) => Promise.reject(hasCode(error, "interrupt_outdated") ? this.#fail(error) : error));
+    return run.history(this).catch((error) => Promise.reject(hasCode(error, "interrupt_outdated") ? this.#fail(error) : error));
   }
 
   /** reject fails the run for a call that cannot run any more, and returns the error. @param {ApprovedCall} call */

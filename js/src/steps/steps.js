@@ -189,8 +189,8 @@ export class Steps {
 
   /** history returns the messages, the questions and the answers with which the run has begun, as the log has them. */
   history() {
-    return (this.#history ??= readQuestion(this.#nodes, this.#hold).then(async (history) =>
-      ({ ...history, resume: history.interrupts.length > 0 ? (await readInput(this.#nodes, this.#hold))?.resume : [] })));
+    return (this.#history ??= readQuestion(this.#nodes, this.#hold, { forAdapter: true }).then(async (history) =>
+      ({ ...history, resume: history.interrupts.length > 0 && this.#journal.mayAnswer ? (await readInput(this.#nodes, this.#hold))?.resume : [] })));
   }
 
   /** position returns the present end of the run's log. @returns {Promise<Position>} */

@@ -46,7 +46,7 @@ export class Waiter {
     const members = time === undefined ? begin : { ...begin, until: time, clock: clock.stamp };
     const begun = scope.order.hasCall(name) && time === stored ? undefined : outbox.join(outbox.beginEvent(name, members));
     try {
-      if (call) return await this.#call(task, call, Promise.all([key(), begun, this.#needLevel(call)]));
+      if (call) return await this.#call(task, call, key(), begun);
       await begun;
       if (inbox) return await this.#read(task, until);
       await waits.wait(task, { until });
@@ -72,11 +72,15 @@ export class Waiter {
   /**
    * @param {Task} task
    * @param {Child} call
-   * @param {Promise<[string, ...unknown[]]>} begun has the key
+   * @param {Promise<string>} keyed
+   * @param {Promise<unknown> | undefined} begun resolves when the start record is in the log
    */
-  async #call(task, call, begun) {
-    const { hold: { clock }, tenant, waits } = this.#parts;
-    const started = await waits.look(begun.then(([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call))));
+  async #call(task, call, keyed, begun) {
+    const { hold: { clock }, journal, tenant, waits } = this.#parts;
+    // A deferred child does nothing yet, and a new host has the same key. Only the run after a reopened interrupt takes it from the record.
+    const needsBegin = !call.defer || journal.mayAnswer;
+    const starting = Promise.all([keyed, needsBegin && begun, this.#needLevel(call)]).then(([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call)));
+    const [started] = await waits.look(Promise.all([starting, begun]));
     if (call.defer) return this.#store(task, typeof started.error === "string" ? { error: started.error, cause: started.cause } : { value: null });
     const { child = started } = await waits.wait(task, { call: started.key }, started.ended ? endOf(started, clock) : undefined);
     const { value = null, error, cause, code, runId } = child;
