@@ -6,7 +6,7 @@ An approver sees a call as the asking run has stored it. Later runs can change o
 from dataclasses import dataclass
 from typing import Any
 
-from ._cluster._history import read_asked_call, read_questions
+from ._cluster._history import read_asked_call, read_branch, read_questions
 from ._consent import says
 from ._errors import RunlogError
 from ._events import Json, object_in
@@ -48,8 +48,10 @@ class Decision:
 
 async def read_decisions(execution: Execution) -> tuple[list[Decision], list[Json]]:
     """Returns the decisions of a run, and all interrupts of the runs that it follows."""
-    hold, journal = execution.hold, execution.journal
-    questions, run_ids = await read_questions(execution.nodes, hold.thread_id, hold.first_run_id, hold.patience)
+    hold, journal, branch = execution.hold, execution.journal, execution.branch
+    if hold.is_retry or "runIds" not in branch:
+        branch = await read_branch(execution.nodes, hold.first_run_id, messages=0, patience=hold.patience)
+    questions, run_ids = await read_questions(execution.nodes, hold.thread_id, hold.patience), {*branch["runIds"][:-1]}
     by_id, decisions = {one["interruptId"]: one for one in questions}, []
     for entry in (journal.started or {})["input"]["resume"] if journal.has_answers else ():
         asked, is_cancel = by_id.get(id := entry["interruptId"], {}), entry["status"] != "resolved"

@@ -15,7 +15,12 @@ from ._events import Json
 from ._steps._execution import Execution
 from ._warnings import warn_once
 
-_memories = weakref.WeakKeyDictionary[Nodes, Recent]()  # what a client has read last. Each later turn needs it again
+_memories = weakref.WeakKeyDictionary[Nodes, Recent]()
+
+
+def memory_of(nodes: Nodes) -> Recent:
+    """Returns what a client has read last of earlier runs. Each later turn needs it again."""
+    return _memories.setdefault(nodes, Recent())
 
 
 class EarlierRecords:
@@ -42,7 +47,7 @@ class EarlierRecords:
 
     async def once(self, find: Callable[["EarlierRecords", str], Awaitable[object]], run_id: str) -> Any:
         """Returns what a function has found out about an ended run, as a copy that has passed through JSON."""
-        memory = _memories.setdefault(self._nodes, Recent())
+        memory = memory_of(self._nodes)
         text = memory.get((find, run_id)) or json.dumps(await find(self, run_id)).encode()
         memory.keep((find, run_id), text)
         return json.loads(text)

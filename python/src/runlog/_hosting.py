@@ -196,11 +196,12 @@ class Hosting:
 
     async def _branch(self) -> Json:
         hold = self._hold
-        if hold.claim and (messages := hold.claim.get("messages")) is not None:
-            return {"messages": messages}
-        if self._host.summarizes:
-            return {"messages": []}
-        branch = await self._host.copies.read_branch(self._nodes, hold.thread_id, hold.first_run_id)
+        if hold.claim and hold.claim.get("messages") is not None:
+            branch: Json = {name: hold.claim[name] for name in ("messages", "runIds") if name in hold.claim}
+        elif self._host.summarizes:
+            branch = {"messages": []}
+        else:
+            branch = await self._host.copies.read_branch(self._nodes, hold.thread_id, hold.first_run_id)
         return {"messages": branch["messages"]} if hold.is_retry else branch
 
     async def _complete(self, result: Any) -> Outcome:

@@ -32,11 +32,10 @@ async def read_branch(nodes: Nodes, run_id: str, **query: Any) -> Json:
     return await nodes.read(run_path(run_id, "/transcript"), {"at": 1, "scope": "branch"}, **query)
 
 
-async def read_questions(nodes: Nodes, thread_id: str, run_id: str, patience: float) -> tuple[list[Json], set[str]]:
-    """Returns the questions of a thread, and the runs that a run follows."""
-    branch = await nodes.read(run_path(run_id, "/transcript"), at=1, scope="branch", messages=0, patience=patience)
+async def read_questions(nodes: Nodes, thread_id: str, patience: float) -> list[Json]:
+    """Returns the questions of a thread."""
     thread = await nodes.read(thread_path(thread_id), messages="false", limit=1, patience=patience)
-    return thread["interrupts"], {*branch["runIds"][:-1]}
+    return [*thread["interrupts"]]
 
 
 async def read_asked_call(nodes: Nodes, run_id: str, call_id: str, patience: float) -> Json | None:

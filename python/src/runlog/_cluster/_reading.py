@@ -147,9 +147,9 @@ async def _is_first_answer(nodes: Nodes, run_id: str, thread_id: str) -> bool:
 
 async def read_thread_step_records(nodes: Nodes, thread_id: str, patience: float) -> AsyncIterator[Json]:
     """Yields the step records of all runs of a thread, each with its `runId`."""
-    cursor = None
+    path, cursor = thread_path(thread_id, "/records"), None
     while True:
-        page = await nodes.read(thread_path(thread_id, "/records"), cursor=cursor, patience=patience)
+        page = await nodes.read(path, cursor=cursor, limit=_LARGEST_PAGE, patience=patience)
         for stored in page["records"]:
             yield stored
         if not (cursor := page.get("cursor")):

@@ -164,7 +164,7 @@ class Execution:
             await self.gate.hold_back()
 
     async def read_branch_runs(self) -> None:
-        """Adds the members about runs to `branch`. The answer to a claim has only the messages."""
+        """Adds the members about runs to `branch`. The answer to a claim can lack them."""
         if "runIds" not in self.branch:
             runs = await read_branch(self.nodes, self.hold.run_id, messages=0, patience=self.hold.patience)
             self.branch = runs | self.branch

@@ -7,11 +7,13 @@ answer before, if that is not the order of the calls.
 """
 
 import asyncio
+import json
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from .._call_ids import provider_id
 from .._cluster._reading import read_events, read_step_records
+from .._earlier_records import memory_of
 from .._events import Json, to_bytes
 from .._records._earlier import with_content
 from .._steps._execution import Execution
@@ -97,18 +99,29 @@ def in_order(results: list[Json], layout: Json) -> list[Json]:
 
 async def stored_items(execution: Execution, messages: list[Json]) -> dict[str, Json]:
     """Returns the items to which the layouts of a conversation refer, by their ids."""
-    named = [layout_in(message).get("run") for message in messages if message["role"] == "assistant"]
-    if not any(named):
+    answers = [(layout_in(one).get("run"), one["id"]) for one in messages if one["role"] == "assistant"]
+    newest = {run_id: id for run_id, id in answers if isinstance(run_id, str)}
+    if not newest:
         return {}
     await execution.read_branch_runs()
-    runs = [run_id for run_id in execution.branch["runIds"] if run_id in named]
-    items: dict[str, Json] = {}
-    for records in await asyncio.gather(*(_read_records(execution, one) for one in runs)):
-        for record in records:
-            if record.get("step", "").rpartition("/")[2].startswith("model#"):
-                match record.get("value"):
-                    case {"model": _, "output": list(output)}:
-                        items |= {item["id"]: item for item in output if item.get("id")}
+    reads = [
+        _items_of_run(execution, run_id, newest[run_id]) for run_id in execution.branch["runIds"] if run_id in newest
+    ]
+    return {item["id"]: item for items in await asyncio.gather(*reads) for item in items}
+
+
+async def _items_of_run(execution: Execution, run_id: str, newest_answer: str) -> list[Json]:
+    """Each later turn needs them again. A run has more items only if it has a newer answer."""
+    memory, key = memory_of(execution.nodes), (LAYOUT, run_id, newest_answer)
+    if known := memory.get(key):
+        return [*json.loads(known)]
+    items: list[Json] = []
+    for record in await _read_records(execution, run_id):
+        if record.get("step", "").rpartition("/")[2].startswith("model#"):
+            match record.get("value"):
+                case {"model": _, "output": list(output)}:
+                    items += [item for item in output if item.get("id")]
+    memory.keep(key, json.dumps(items).encode())
     return items
 
 

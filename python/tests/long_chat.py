@@ -1,0 +1,64 @@
+"""A long chat needs no more requests than a short one, whatever has happened in it."""
+
+import asyncio
+import uuid
+from typing import Any
+from unittest import mock
+
+import runlog
+from random_approvals import Shop
+from stage import Stage, question
+
+
+async def check_reads(shop: Shop, *, plain: list[str], with_open_call: list[str], approving: list[str]) -> None:
+    """Compares the routes that a host reads around turn 5 and turn 100. Its other requests depend on timing."""
+    outcomes = asyncio.Queue[runlog.Outcome]()
+    reads: list[str] = []
+
+    async def turn(input: dict[str, Any], status: str = "completed", **place: Any) -> str:
+        spy.reset_mock()
+        shop._trouble = "failure at model" if status == "failed" else ""
+        await shop.stage.ask(input, **place)
+        outcome = await outcomes.get()
+        assert outcome.status == status, outcome.error
+        paths = [call.args[1].partition("?")[0].split("/") for call in spy.call_args_list if call.args[0] == "GET"]
+        reads[:] = sorted("/".join(path[2::2]) for path in paths if path[2] in ("runs", "threads"))
+        return outcome.run_id
+
+    async def ask_for_approval() -> dict[str, Any]:
+        before = await shop.listed()
+        await turn(question("Refund"), "waiting")
+        return {"resume": [shop.decision(one) for one in await shop.listed() if one not in before]}
+
+    async def check(expected: list[str]) -> None:
+        await turn(question("Hello"))
+        assert reads == expected, reads
+        await turn(await ask_for_approval())
+        assert reads == approving, reads
+
+    async with shop.stage.serving(shop.agent, on_end=outcomes.put_nowait) as server:
+        with mock.patch.object(server.log._nodes, "send", wraps=server.log._nodes.send) as spy:
+            for _ in range(4):
+                await turn(question("Hello"))
+            await check(plain)
+            for _ in range(2):
+                await turn(approval := await ask_for_approval(), "failed")
+                parent = await turn(approval)
+                await turn(question("Helo"))
+                await turn(question("Hello"), parent_run_id=parent)
+                await ask_for_approval()  # nobody decides
+                await turn(question("Hello"), "failed")
+            import_turns(shop.stage, 78)
+            await check(with_open_call)
+
+
+def import_turns(stage: Stage, count: int) -> None:
+    """Adds turns without a host, which is much faster."""
+    for _ in range(count):
+        run_id = str(uuid.uuid4())
+        events = [
+            {"type": "RUN_STARTED", "threadId": stage.thread_id, "runId": run_id, "input": question("Hello")},
+            {"type": "TEXT_MESSAGE_CHUNK", "messageId": run_id, "delta": run_id},
+            {"type": "RUN_FINISHED"},
+        ]
+        stage.cluster.http.post(f"/v1/runs/{run_id}/events", json=events).raise_for_status()
