@@ -56,13 +56,13 @@ it("a later turn needs three round trips, and turn 101 on a new host four", asyn
   assert.ok((await onNewHost("Bye.")).bytes < 10_000, "the host has the earlier messages");
 });
 
-for (const size of [30_000, 600_000]) {
-  it(`a turn after a photo of ${size} bytes needs four round trips, and does not download it`, async (t) => {
+for (const [size, expected] of [[30_000, ["claim", "together"]], [600_000, ["claim", "transcript", "together"]]]) {
+  it(`a turn after a photo of ${size} bytes needs ${expected.length + 1} round trips, and does not download it`, async (t) => {
     const turn = hostFor(t, `photo-${size}`), value = randomBytes(size).toString("base64");
     await turn([{ type: "image", source: { type: "data", mimeType: "image/jpeg", value } }]);
     for (const content of ["Nice?", "Thanks."]) {
       const { trips, bytes, prompt } = await turn(content, ["prompt", "records"]);
-      assert.deepEqual(trips, ["claim", "transcript", "together"]);
+      assert.deepEqual(trips, expected);
       assert.ok(prompt.includes(value) && bytes < 10_000, `${bytes} bytes`);
     }
   });
