@@ -79,13 +79,13 @@ async def test_a_later_turn_and_turn_101_on_a_new_host(stage: Stage, chat: Chat)
     assert chat.bytes < 10_000
 
 
-@pytest.mark.parametrize("size", [30_000, 600_000])
-async def test_an_old_photo(stage: Stage, chat: Chat, size: int) -> None:
+@pytest.mark.parametrize(("size", "reads"), [(30_000, ["together"]), (600_000, ["transcript", "together"])])
+async def test_an_old_photo(stage: Stage, chat: Chat, size: int, reads: list[str]) -> None:
     value = base64.b64encode(os.urandom(size)).decode()
     async with stage.serving(chat.agent):
         await chat.turn([{"type": "image", "source": {"type": "data", "mimeType": "image/jpeg", "value": value}}])
         for content in ("Nice?", "Thanks."):
-            assert await chat.turn(content, "prompt", "records") == ["claim", "transcript", "together"]
+            assert await chat.turn(content, "prompt", "records") == ["claim", *reads]
     assert value in chat.prompt
     assert chat.bytes < 10_000
 
