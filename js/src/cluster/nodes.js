@@ -353,7 +353,8 @@ class Attempt {
    * @param {Answer} response
    */
   async textOf(response) {
-    const reader = response.body?.getReader?.(), decoder = new TextDecoder();
+    const isUsed = "bodyUsed" in response && response.bodyUsed; // a program's own `fetch` can read the body, and replace `text`
+    const reader = isUsed ? undefined : response.body?.getReader?.(), decoder = new TextDecoder();
     for (let text = ""; ; ) {
       clearTimeout(this.#timer);
       const ms = reader ? silentMs : timeFor(Number(response.headers.get("Content-Length") ?? 4e6));
