@@ -11,7 +11,7 @@ after(() => cluster.stop());
 
 /**
  * A text that a proxy rejects. With `passes`, its first attempt reaches the node, and the answer gets lost. With `late`, that
- * attempt arrives after the next request to the same address.
+ * attempt arrives after the next request to the same address of its run.
  * @param {number} status
  * @param {"passes" | "stops" | "late"} first
  */
@@ -36,15 +36,19 @@ function behindProxy(t) {
     if (!marks) {
       const answer = await fetch(url, init);
       const held = late.get(url);
-      if (late.delete(url)) await (await fetch(url, held)).text();
+      if (late.delete(url)) await held();
       if (rejects && init?.method === "PUT") skew += 20_000;
       return answer;
     }
     const status = Number(marks.find((mark) => mark.includes("stops") || seen.has(mark))?.slice(1, 4));
     if (status) return (rejects ||= status !== 413), new Response("Blocked", { status });
     for (const mark of marks) seen.add(mark);
-    if (marks[0].includes("late")) late.set(url, init);
-    else await (await fetch(url, init)).text();
+    const isShared = String(url).endsWith("/v1/append"); // it has a line for each run
+    for (const body of isShared ? String(init?.body).split(/(?<=\n)/) : [String(init?.body)]) {
+      const deliver = async () => (await fetch(url, { ...init, body })).text();
+      if (!body.includes(" late ")) await deliver();
+      else late.set(isShared ? `${cluster.urls[0]}/v1/runs/${JSON.parse(body).runId}/events` : url, deliver);
+    }
     throw new Error("the connection broke");
   };
   const log = runlog(cluster.urls, { fetch: proxy, leaseMs: 1000, takeoverMs: 30_000 }); // together less than the minute of a firewall
