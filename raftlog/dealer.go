@@ -52,7 +52,7 @@ func (d *dealer) pick(ctx context.Context, ten *tenure, args *PickArgs) (picked 
 	case len(picked.Picks) > 0:
 		return picked, nil
 	case err == nil:
-		_, err = l.verified.await(ctx)
+		_, err = l.verified.thorough.await(ctx)
 	}
 	return picked, err
 }

@@ -30,7 +30,7 @@ func (s *service) LogEnd(_ *Empty, reply *LogEndReply) error {
 	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.HoldFor)
 	defer cancel()
 	ten := n.leadership.tenure.Load()
-	if _, err := n.verified.await(ctx); err != nil {
+	if _, err := n.verified.thorough.await(ctx); err != nil {
 		return err
 	}
 	reply.Index = n.raft.LastIndex()

@@ -50,7 +50,7 @@ func TestAPausedLeaderKnowsNothing(t *testing.T) {
 		},
 		"read index": func(s *service) (uint64, error) {
 			var r ReadIndexReply
-			err := s.ReadIndex(&Empty{}, &r)
+			err := s.ReadIndex(&ReadIndexArgs{}, &r)
 			return r.Index, err
 		},
 		"key index": func(s *service) (uint64, error) {

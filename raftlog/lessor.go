@@ -205,7 +205,7 @@ func (l *lessor) probe() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), l.maxStep())
 	defer cancel()
-	_, err := l.verified.await(ctx)
+	_, err := l.verified.thorough.await(ctx)
 	return err
 }
 

@@ -56,7 +56,7 @@ func (l *lessor) renew(ctx context.Context, ten *tenure, renewals []Renewal) ([]
 	if err := shareRound(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := l.verified.await(ctx); err != nil {
+	if _, err := l.verified.thorough.await(ctx); err != nil {
 		return nil, err
 	}
 	if l.leadership.tenure.Load() != ten {

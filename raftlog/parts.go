@@ -45,8 +45,11 @@ func (n *Node) makeParts(changes *changes, ends *endReport) (loops []func(contex
 		ends: ends, ending: n.ending, metrics: n.metrics, logger: n.logger,
 	}
 	n.leadership.observe()
-	n.verified = &verifier{self: n.id, raft: n.raft, leadership: n.leadership, questions: n.questions}
-	n.reads = &reads{leadership: n.leadership, verified: n.verified, questions: n.questions, state: n.state, holdFor: cfg.HoldFor}
+	n.verified = newVerifier(n.id, n.raft, n.leadership, n.questions)
+	n.reads = &reads{
+		self: n.identity, term: n.raft.CurrentTerm, leadership: n.leadership, verified: n.verified, questions: n.questions, state: n.state,
+		holdFor: cfg.HoldFor,
+	}
 
 	n.lessor = &lessor{
 		leadership: n.leadership, raft: n.raft, verified: n.verified, queue: queue, changes: changes, state: n.state, rivalry: n.rivalry,

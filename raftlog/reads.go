@@ -7,6 +7,9 @@ import (
 	"net/rpc"
 	"time"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
@@ -23,6 +26,8 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 
 // reads updates this node's state to what is committed when a read begins.
 type reads struct {
+	self       datadir.Identity
+	term       func() uint64
 	leadership *leadership
 	verified   *verifier
 	questions  *peer.Client
@@ -67,15 +72,42 @@ func (r *reads) ask(ctx context.Context, question func(context.Context) (uint64,
 // index asks the leader how far the log is committed. The leader can be this node.
 func (r *reads) index(ctx context.Context) (uint64, error) {
 	if r.leadership.tenure.Load() != nil {
-		return r.verified.await(ctx)
+		return r.verified.quick.await(ctx)
 	}
 	leader, ok := r.leadership.other()
 	if !ok {
 		return 0, errNotReady
 	}
 	var reply ReadIndexReply
-	err := r.questions.Ask(ctx, leader, "ReadIndex", &Empty{}, &reply)
+	err := r.questions.Ask(ctx, leader, "ReadIndex", &ReadIndexArgs{NodeID: r.self.NodeID, DirID: r.self.DirID, Term: r.term()}, &reply)
 	return reply.Index, err
+}
+
+// ReadIndexArgs names the node that reads, and its term after the read began. Older versions send [Empty].
+type ReadIndexArgs struct {
+	NodeID, DirID string
+	Term          uint64
+	Unused        bool // gob needs a field that both versions know
+}
+
+// ReadIndexReply is a log index that includes everything committed before the read began.
+type ReadIndexReply struct{ Index uint64 }
+
+// ReadIndex answers a follower's request for a read index.
+func (s *service) ReadIndex(reader *ReadIndexArgs, reply *ReadIndexReply) (err error) {
+	if err := s.n.started(); err != nil {
+		return err
+	}
+	// A node that was replaced can still have a connection. It must not speak for its successor.
+	if member, ok := s.n.state.Roster().Member(reader.NodeID); ok && member.DirID == reader.DirID {
+		if reply.Index, err = s.n.verified.witnessedBy(raft.ServerID(reader.NodeID), reader.Term); err == nil {
+			return nil
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.HoldFor)
+	defer cancel()
+	reply.Index, err = s.n.verified.quick.await(ctx)
+	return err
 }
 
 var errNotReady = errors.New("this node does not lead, or not yet")
@@ -83,8 +115,8 @@ var errNotReady = errors.New("this node does not lead, or not yet")
 // KeyIndex asks the leader for the last log entry that changed an access key. A state that includes this entry has every
 // change of the keys that was acknowledged before the call.
 //
-// This is a read index for keys only. It does not make a node wait for other entries that it has not applied yet, and the
-// leader can answer while it waits for its disk. The errors are those of [Node.ReadIndex].
+// This is a read index for keys only. It does not make a node wait for other entries that it has not applied yet.
+// The errors are those of [Node.ReadIndex].
 func (n *Node) KeyIndex(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.HoldFor)
 	defer cancel()
@@ -93,7 +125,7 @@ func (n *Node) KeyIndex(ctx context.Context) (uint64, error) {
 
 func (r *reads) keyIndex(ctx context.Context) (uint64, error) {
 	if r.leadership.tenure.Load() != nil {
-		return r.ownKeyIndex()
+		return r.ownKeyIndex(ctx)
 	}
 	leader, ok := r.leadership.other()
 	if !ok {
@@ -109,13 +141,9 @@ func (r *reads) keyIndex(ctx context.Context) (uint64, error) {
 
 // ownKeyIndex answers the question on the leader. A later leader can have revoked a key only if a majority is in its term. So
 // a majority in this node's term shows that there was none.
-func (r *reads) ownKeyIndex() (uint64, error) {
-	ten := r.leadership.tenure.Load()
-	if ten == nil {
-		return 0, errNotReady
-	}
-	index := r.state.KeysChanged()
-	return index, r.verified.confirm(ten.term)
+func (r *reads) ownKeyIndex(ctx context.Context) (uint64, error) {
+	_, err := r.verified.quick.await(ctx)
+	return r.state.KeysChanged(), err
 }
 
 // KeyIndex answers another node's question.
@@ -123,6 +151,6 @@ func (s *service) KeyIndex(_ *Empty, reply *ReadIndexReply) (err error) {
 	if err := s.n.started(); err != nil {
 		return err
 	}
-	reply.Index, err = s.n.reads.ownKeyIndex()
+	reply.Index, err = s.n.reads.ownKeyIndex(context.Background())
 	return err
 }

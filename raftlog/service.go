@@ -44,27 +44,12 @@ func (s *service) tenure() *tenure {
 // Empty is an argument or reply without content. gob rejects a struct without fields.
 type Empty struct{ Unused bool }
 
-// ReadIndexReply is a log index that includes everything committed before the call.
-type ReadIndexReply struct{ Index uint64 }
-
 // Forward commits the group of another node.
 func (s *service) Forward(args *ForwardArgs, reply *ForwardReply) (err error) {
 	if s.tenure() == nil {
 		return nil
 	}
 	reply.Answers, err = s.n.committer.accept(args.Commands)
-	return err
-}
-
-// ReadIndex answers a follower's request for a read index.
-func (s *service) ReadIndex(_ *Empty, reply *ReadIndexReply) error {
-	if err := s.n.started(); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.HoldFor)
-	defer cancel()
-	index, err := s.n.verified.await(ctx)
-	reply.Index = index
 	return err
 }
 

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -10,111 +11,75 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
-// verifier asks a majority whether this node is still the leader. Callers that come during a round share the next
-// one.
+// verifier finds out whether this node is still the leader. It uses no clock: see docs/adr/0102-reads-count-terms.md.
 type verifier struct {
 	self       raft.ServerID
 	raft       *raft.Raft
 	leadership *leadership
 	questions  *peer.Client
 
-	mu      sync.Mutex
-	next    *round // collects callers. nil: there are none
-	running bool
-	closed  bool
-	done    sync.WaitGroup
+	// The rounds of both kinds return an index that includes everything that was committed before the call.
+	quick    rounds // take one round trip
+	thorough rounds // also wait for Raft's main loop
+	asking   sync.WaitGroup
 }
 
-type round struct {
-	done  chan struct{}
-	index uint64
-	err   error
+// quickRounds is how many rounds for reads can overlap. With one, a read would first wait for the round of another read.
+const quickRounds = 4
+
+func newVerifier(self raft.ServerID, r *raft.Raft, l *leadership, questions *peer.Client) *verifier {
+	v := &verifier{self: self, raft: r, leadership: l, questions: questions}
+	v.quick = rounds{most: quickRounds, ask: func() (uint64, error) { return v.commitIndex(v.askVoters) }}
+	v.thorough = rounds{most: 1, ask: func() (uint64, error) { return v.commitIndex(v.askRaftAndVoters) }}
+	return v
 }
 
-// await returns an index that includes everything that was committed before the call.
-func (v *verifier) await(ctx context.Context) (uint64, error) {
-	v.mu.Lock()
-	if v.closed {
-		v.mu.Unlock()
-		return 0, ErrClosed
-	}
-	if v.next == nil {
-		v.next = &round{done: make(chan struct{})}
-	}
-	r := v.next
-	if !v.running {
-		v.running = true
-		v.done.Go(v.run)
-	}
-	v.mu.Unlock()
-	select {
-	case <-r.done:
-		return r.index, r.err
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
-}
-
-func (v *verifier) run() {
-	for {
-		v.mu.Lock()
-		r := v.next
-		v.next = nil
-		if r == nil {
-			v.running = false
-			v.mu.Unlock()
-			return
-		}
-		v.mu.Unlock()
-		r.index, r.err = v.verify()
-		close(r.done)
-	}
-}
-
-// verify is one round. The commit index counts only during a tenure: before its LeaderStart is applied, a new leader
-// may not know how far earlier leaders committed. The term is compared again afterwards, because this node may have
-// lost and regained leadership in between.
-func (v *verifier) verify() (uint64, error) {
+// commitIndex returns the commit index, if confirm finds a majority in no later term than this node's. The index counts only
+// during a tenure: before its LeaderStart is applied, a new leader may not know how far earlier leaders committed.
+func (v *verifier) commitIndex(confirm func(term uint64) error) (uint64, error) {
 	ten := v.leadership.tenure.Load()
 	if ten == nil || v.raft.CurrentTerm() != ten.term {
 		return 0, errNotReady
 	}
 	index := v.raft.CommitIndex()
-	if err := v.raft.VerifyLeader().Error(); err != nil {
-		return 0, fmt.Errorf("verify leadership: %w", err)
-	}
-	if err := v.confirmTerm(ten.term); err != nil {
+	if err := confirm(ten.term); err != nil {
 		return 0, err
 	}
-	if v.raft.CurrentTerm() != ten.term {
+	if v.raft.CurrentTerm() != ten.term { // otherwise, confirm may have used the voters of a later leader
 		return 0, errNotReady
 	}
 	return index, nil
 }
 
-// confirmTerm returns when a majority of the voters has said, after the question, that it is in no later term. So
-// none of them has voted for another leader yet. Raft's VerifyLeader alone is not enough. It counts answers that were
-// sent earlier, and a leader that was paused finds such answers when it continues. It is still called, because it
-// returns late if Raft waits for its disk. The lessor must notice this, and [service.LogEnd] depends on it.
-func (v *verifier) confirmTerm(term uint64) error {
-	conf, err := configuration(v.raft)
-	if err != nil {
-		return err
-	}
+// witnessedBy returns the commit index without a round, if this node and one other are a majority. That node was in
+// theirTerm after its read began.
+func (v *verifier) witnessedBy(other raft.ServerID, theirTerm uint64) (uint64, error) {
+	return v.commitIndex(func(term uint64) error {
+		voters, still := v.voters(), 0
+		for _, s := range voters {
+			if s.ID == v.self || s.ID == other && theirTerm <= term {
+				still++
+			}
+		}
+		if still <= len(voters)/2 {
+			return errNotReady
+		}
+		return nil
+	})
+}
+
+// askVoters returns when a majority of the voters has said, after the question, that it is in no later term.
+func (v *verifier) askVoters(term uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
 	defer cancel()
-	answers := make(chan bool, len(conf.Servers))
-	voters := 0
-	for _, s := range conf.Servers {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
+	voters := v.voters()
+	answers := make(chan bool, len(voters))
+	for _, s := range voters {
 		if s.ID == v.self {
 			answers <- true
 			continue
 		}
-		v.done.Go(func() {
+		v.asking.Go(func() {
 			var theirs Status
 			err := v.questions.Ask(ctx, s.Address, "Status", &Empty{}, &theirs)
 			answers <- err == nil && theirs.NodeID == string(s.ID) && theirs.Term <= term
@@ -125,31 +90,32 @@ func (v *verifier) confirmTerm(term uint64) error {
 		if <-answers {
 			still++
 		}
-		if still > voters/2 {
+		if still > len(voters)/2 {
 			return nil
 		}
 	}
-	return fmt.Errorf("%d of %d voters confirm term %d: %w", still, voters, term, errNotReady)
+	return fmt.Errorf("%d of %d voters confirm term %d: %w", still, len(voters), term, errNotReady)
 }
 
-// confirm calls confirmTerm outside of a round.
-func (v *verifier) confirm(term uint64) error {
-	v.mu.Lock()
-	if v.closed {
-		v.mu.Unlock()
-		return ErrClosed
+// askRaftAndVoters returns late if Raft waits for its disk. The lessor must notice this, and [service.LogEnd] depends on it.
+// Raft's VerifyLeader alone is not enough. It counts answers that were sent earlier, and a leader that was paused finds such
+// answers when it continues.
+func (v *verifier) askRaftAndVoters(term uint64) error {
+	if err := v.raft.VerifyLeader().Error(); err != nil {
+		return fmt.Errorf("verify leadership: %w", err)
 	}
-	v.done.Add(1)
-	v.mu.Unlock()
-	defer v.done.Done()
-	return v.confirmTerm(term)
+	return v.askVoters(term)
 }
 
-// close rejects new rounds and waits for the running one. That must end before Raft shuts down, because Raft may
+func (v *verifier) voters() []raft.Server {
+	members := slices.Clone(v.raft.GetConfiguration().Configuration().Servers)
+	return slices.DeleteFunc(members, func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+}
+
+// close rejects new rounds and waits for the running ones. They must end before Raft shuts down, because Raft may
 // leave a question without an answer then.
 func (v *verifier) close() {
-	v.mu.Lock()
-	v.closed = true
-	v.mu.Unlock()
-	v.done.Wait()
+	v.quick.close()
+	v.thorough.close()
+	v.asking.Wait()
 }

@@ -1,0 +1,81 @@
+package raftlog
+
+import (
+	"context"
+	"sync"
+)
+
+// rounds lets callers share the work of asking the other nodes. Each caller gets the result of a round that has begun after
+// its call.
+type rounds struct {
+	ask  func() (index uint64, err error) // one round
+	most int                              // rounds at the same time. Further callers share the next one
+
+	mu      sync.Mutex
+	next    *round // collects callers. nil: there are none
+	running int
+	closed  bool
+	done    sync.WaitGroup
+}
+
+type round struct {
+	done  chan struct{}
+	index uint64
+	err   error
+}
+
+// await returns the result of the next round.
+func (rs *rounds) await(ctx context.Context) (uint64, error) {
+	r := rs.join()
+	if r == nil {
+		return 0, ErrClosed
+	}
+	select {
+	case <-r.done:
+		return r.index, r.err
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+}
+
+// join returns the next round, or nil after close.
+func (rs *rounds) join() *round {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if rs.closed {
+		return nil
+	}
+	if rs.next == nil {
+		rs.next = &round{done: make(chan struct{})}
+		if rs.running < rs.most {
+			rs.running++
+			rs.done.Go(rs.run)
+		}
+	}
+	return rs.next
+}
+
+func (rs *rounds) run() {
+	for r := rs.begin(); r != nil; r = rs.begin() {
+		r.index, r.err = rs.ask()
+		close(r.done)
+	}
+}
+
+// begin takes the next round. If there is none, the calling goroutine must end.
+func (rs *rounds) begin() (r *round) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if r, rs.next = rs.next, nil; r == nil {
+		rs.running--
+	}
+	return r
+}
+
+// close rejects new callers, and waits for the rounds of the others.
+func (rs *rounds) close() {
+	rs.mu.Lock()
+	rs.closed = true
+	rs.mu.Unlock()
+	rs.done.Wait()
+}
