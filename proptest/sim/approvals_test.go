@@ -92,8 +92,8 @@ func (s *simulation) approveRefunds(thread event.ThreadID) {
 	d := roll(s.seed, "staff", thread)
 	for time.Since(s.began) < 2*stormTime && s.rest(d.upTo(2*time.Second)) {
 		var listed []event.ListedInterrupt
-		for i, err := range s.client.Interrupts(s.ctx, event.InterruptQuery{ThreadID: thread}) {
-			if s.expect(thread, err); err == nil {
+		for i, err := range s.client.Interrupts(s.ctx, event.InterruptQuery{ThreadID: pick(d, thread, "")}) {
+			if s.expect(thread, err); err == nil && i.ThreadID == thread {
 				listed = append(listed, i)
 			}
 		}

@@ -3,14 +3,13 @@ package read
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/tidwall/gjson"
+	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
@@ -26,7 +25,8 @@ func (rd *ThreadReader) Interrupts(ctx context.Context, q event.InterruptQuery, 
 	}
 	status := cmp.Or(q.Status, event.InterruptPending)
 	now := rd.state.Clock().TimeOfDay()
-	candidates, err := storedInterrupts(rd.state, q.ThreadID, func(i *stored.Interrupt) bool {
+	unanswered := status == event.InterruptPending || status == event.InterruptExpired
+	candidates, err := storedInterrupts(rd.state, q.ThreadID, unanswered, func(i *stored.Interrupt) bool {
 		return state.StatusAt(i, now) == status && (after == nil || state.CompareInterrupts(after, i) < 0)
 	})
 	limit := min(cmp.Or(q.Limit, event.DefaultRunLimit), event.MaxRunLimit)
@@ -86,13 +86,14 @@ func threadInterrupts(s *state.State, thread event.ThreadID, wanted func(*stored
 }
 
 // storedInterrupts returns the wanted interrupts of a thread at one moment, sorted. Without a thread, it returns those of all.
-// It reads no runs.
-func storedInterrupts(s *state.State, thread event.ThreadID, wanted func(*stored.Interrupt) bool) ([]*stored.Interrupt, error) {
+// It reads no runs. unanswered says that no answered interrupt is wanted.
+func storedInterrupts(s *state.State, thread event.ThreadID, unanswered bool, wanted func(*stored.Interrupt) bool) ([]*stored.Interrupt, error) {
 	if thread != "" {
 		return threadInterrupts(s, thread, wanted)
 	}
 	changed := make(map[stored.InterruptKey]*stored.Interrupt)
 	var view *stored.View
+	scan := stored.ScanAllInterrupts
 	err := s.Look(func() error {
 		for _, o := range slices.Backward(s.Overlays()) {
 			for thread, of := range o.Interrupts {
@@ -101,7 +102,9 @@ func storedInterrupts(s *state.State, thread event.ThreadID, wanted func(*stored
 				}
 			}
 		}
-		view = s.View()
+		if view = s.View(); unanswered {
+			scan = pendingScan(&s.Cache.Pending)
+		}
 		return nil
 	})
 	if err != nil {
@@ -109,13 +112,36 @@ func storedInterrupts(s *state.State, thread event.ThreadID, wanted func(*stored
 	}
 	defer view.Close()
 	list := slices.DeleteFunc(slices.Collect(maps.Values(changed)), func(i *stored.Interrupt) bool { return i == nil || !wanted(i) })
-	err = stored.ScanAllInterrupts(view.Txn, func(key stored.InterruptKey, i *stored.Interrupt) {
+	err = scan(view.Txn, func(key stored.InterruptKey, i *stored.Interrupt) {
 		if _, outdated := changed[key]; !outdated && wanted(i) {
 			list = append(list, i)
 		}
 	})
 	slices.SortFunc(list, state.CompareInterrupts)
 	return list, err
+}
+
+// pendingScan returns a [stored.ScanAllInterrupts] for the pending interrupts of the latest view. The caller must hold the
+// state's lock, and must call the result afterwards.
+func pendingScan(cache *state.PendingInterrupts) func(*badger.Txn, func(stored.InterruptKey, *stored.Interrupt)) error {
+	pending, fill := cache.All()
+	return func(txn *badger.Txn, each func(stored.InterruptKey, *stored.Interrupt)) (err error) {
+		if pending == nil {
+			pending = make(state.Interrupts)
+			err = stored.ScanAllInterrupts(txn, func(key stored.InterruptKey, i *stored.Interrupt) {
+				if i.Status == event.InterruptPending {
+					pending[key] = i
+				}
+			})
+		}
+		if fill {
+			cache.Fill(pending, err)
+		}
+		for key, i := range pending {
+			each(key, i)
+		}
+		return err
+	}
 }
 
 // listedInterrupt returns nil if the run that asked was deleted a moment ago.
@@ -140,11 +166,7 @@ func listedInterrupt(ctx context.Context, s *state.State, asker *stored.Run, i *
 
 // viewInterrupts adds the interrupts that the runs of the chain asked, in the order in which they were asked. If
 // chain is nil, it adds all.
-func (t *ThreadMoment) viewInterrupts(ctx context.Context, chain map[stored.StreamID]bool, v *event.ThreadView) error {
-	all, err := t.AllInterrupts()
-	if err != nil {
-		return err
-	}
+func (t *ThreadMoment) viewInterrupts(ctx context.Context, all map[stored.Fingerprint]*stored.Interrupt, chain map[stored.StreamID]bool, v *event.ThreadView) error {
 	list := make([]*stored.Interrupt, 0, len(all))
 	for _, i := range all {
 		if chain == nil || chain[i.AskedBy] {
@@ -185,46 +207,6 @@ func namedAt(list []*stored.Interrupt, open []*stored.OpenRun) map[string]event.
 		}
 	}
 	return at
-}
-
-// viewInterrupt reads the question and the answer from their events.
-func (t *ThreadMoment) viewInterrupt(ctx context.Context, i *stored.Interrupt, v *event.Interrupt) error {
-	*v = event.Interrupt{InterruptID: i.ID, RunID: i.Asked, Status: i.Status}
-	err := t.want(ctx, i.AskedBy, i.AskedAt, func(raw []byte) {
-		v.Interrupt = element(raw, "outcome.interrupts", "id", i.ID)
-		if i.Status == event.InterruptPending && event.TermsOf(v.Interrupt).Expired(t.timeOfDay) {
-			v.Status = event.InterruptExpired
-		}
-	})
-	if err != nil || i.Status == event.InterruptPending {
-		return err
-	}
-	if v.ByRunID = i.Answerer; i.Answered == (stored.StreamID{}) {
-		return nil // the cluster has cancelled it
-	}
-	switch answerer, err := t.named(i.Answerer); {
-	case errors.Is(err, event.ErrRunDeleted), errors.Is(err, event.ErrRunNotFound), err == nil && answerer.SID != i.Answered:
-		return nil // the answer was deleted with its run, whose id can be forgotten
-	case err == nil:
-		v.AnsweredBy = answerer.Author()
-	default:
-		return err
-	}
-	return t.want(ctx, i.Answered, i.AnswerAt, func(raw []byte) {
-		if payload := gjson.GetBytes(element(raw, "input.resume", "interruptId", i.ID), "payload"); payload.Exists() {
-			v.Response = []byte(payload.Raw)
-		}
-	})
-}
-
-// element returns the element of a list in which the member field has the value id.
-func element(raw []byte, list, field, id string) []byte {
-	for _, e := range gjson.GetBytes(raw, list).Array() {
-		if e.Get(field).Str == id {
-			return []byte(e.Raw)
-		}
-	}
-	return nil
 }
 
 // pendingCounts has the number of pending questions of each run of a thread.

@@ -108,10 +108,14 @@ func (rd *ThreadReader) viewThread(ctx context.Context, id event.ThreadID, q eve
 		return v, err
 	}
 	v.NextCursor = page.next
-	if v.Runs, err = t.viewRuns(ctx, page.runs); err != nil {
+	interrupts, err := t.AllInterrupts()
+	if err != nil {
 		return v, err
 	}
-	err = t.viewInterrupts(ctx, chain, &v)
+	if v.Runs, err = t.viewRuns(ctx, page.runs, countPending(interrupts, t.timeOfDay)); err != nil {
+		return v, err
+	}
+	err = t.viewInterrupts(ctx, interrupts, chain, &v)
 	return v, err
 }
 
@@ -155,12 +159,7 @@ func (t *ThreadMoment) page(ctx context.Context, q *event.ThreadQuery, before ui
 
 // viewRuns returns runs as a page lists them: with the values from their terminal events, but without their open
 // messages and calls.
-func (t *ThreadMoment) viewRuns(ctx context.Context, runs []*stored.Run) (views []event.Run, err error) {
-	interrupts, err := t.AllInterrupts()
-	if err != nil {
-		return nil, err
-	}
-	pending := countPending(interrupts, t.timeOfDay)
+func (t *ThreadMoment) viewRuns(ctx context.Context, runs []*stored.Run, pending pendingCounts) (views []event.Run, err error) {
 	views = slices.Grow(views, len(runs))[:len(runs)]
 	for i, r := range runs {
 		v := &views[i]

@@ -33,8 +33,12 @@ func TestThreadDeletedWhileRead(t *testing.T) {
 	for c.Step(c.SweepDoomed) {
 		s.RenewView()
 	}
+	interrupts, err := thread.AllInterrupts()
+	if err != nil {
+		t.Fatal(err)
+	}
 	var v event.ThreadView
-	err = read.ViewInterrupts(thread, t.Context(), nil, &v)
+	err = read.ViewInterrupts(thread, t.Context(), interrupts, nil, &v)
 	if all := v.Interrupts; err != nil || len(all) != 1 || len(all[0].Interrupt) == 0 {
 		t.Errorf("interrupts %+v, %v", all, err)
 	}

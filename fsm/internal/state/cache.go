@@ -19,7 +19,8 @@ const (
 	cachedPlaces     = 4 << 10
 	cachedInterrupts = 1 << 10 // threads whose interrupts are in memory
 
-	cachedTerminalBytes = 8 << 20
+	cachedTerminalBytes  = 8 << 20
+	cachedInterruptBytes = 16 << 20
 )
 
 // Cache contains flushed state that is also in Badger. If something is removed from the cache, it is read again. The
@@ -39,6 +40,9 @@ type Cache struct {
 	// Terminals has the last events of ended runs. They never change, so readers add them without the lock. A reader asks only
 	// for a run whose head it has found, so those of deleted runs can stay.
 	Terminals *memory.Cache[stored.StreamID, []byte]
+	// InterruptTexts has the questions and answers of interrupts, which each read of their thread shows.
+	InterruptTexts *memory.Cache[InterruptPlace, InterruptText]
+	Pending        PendingInterrupts
 
 	// Only the FSM goroutine uses these. Each set is complete and includes the overlays.
 	used      simplelru.LRUCache[stored.StreamID, *stored.HashSet[event.IDHash]]
@@ -46,6 +50,21 @@ type Cache struct {
 	producers simplelru.LRUCache[stored.StreamID, map[event.ProducerID]*stored.Producer]
 
 	interrupts simplelru.LRUCache[event.ThreadID, map[stored.Fingerprint]*stored.Interrupt]
+}
+
+// InterruptPlace names the question or the answer of an interrupt in its event. Only a deletion can take such a text away, so
+// the key has the [stored.ThreadHead.Losses] of the thread.
+type InterruptPlace struct {
+	Run    stored.StreamID
+	Offset event.Offset
+	ID     string
+	Losses uint64
+}
+
+// InterruptText is a question, or the payload of an answer with its author.
+type InterruptText struct {
+	Raw []byte
+	By  event.Creator
 }
 
 func newCache() *Cache {
@@ -58,7 +77,8 @@ func newCache() *Cache {
 		Threads:     must(lru.New[stored.Fingerprint, stored.ThreadHead](CachedThreads)),
 		places:      must(lru.New[stored.Place, stored.Placed](cachedPlaces)),
 
-		Terminals: memory.NewCache[stored.StreamID, []byte](cachedTerminalBytes),
+		Terminals:      memory.NewCache[stored.StreamID, []byte](cachedTerminalBytes),
+		InterruptTexts: memory.NewCache[InterruptPlace, InterruptText](cachedInterruptBytes),
 	}
 	c.used = must(simplelru.NewLRU(cachedUsedRuns, func(_ stored.StreamID, ids *stored.HashSet[event.IDHash]) { c.usedIDs -= ids.Len() }))
 	c.producers = must(simplelru.NewLRU[stored.StreamID, map[event.ProducerID]*stored.Producer](cachedProducers, nil))

@@ -82,6 +82,7 @@ func (l *layers) Drop(names stored.NameIndex) {
 	for at, p := range o.Places {
 		l.Cache.places.Add(at, p)
 	}
+	l.Cache.Pending.flushed(o)
 	for s, c := range o.Chunks {
 		l.recent.add(s, c)
 	}

@@ -1,0 +1,84 @@
+package state
+
+import (
+	"maps"
+	"strings"
+	"sync"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// cachedPending is the most pending interrupts that are kept, at about 400 bytes each. With more, each list scans the store.
+const cachedPending = 100_000
+
+// Interrupts are the interrupts of any threads.
+type Interrupts = map[stored.InterruptKey]*stored.Interrupt
+
+// PendingInterrupts has the flushed interrupts that have no answer, so that a list need not scan the answered ones. The first
+// list fills it from its scan, and each flush keeps it up to date.
+type PendingInterrupts struct {
+	mu    sync.Mutex
+	byKey Interrupts // nil: nobody has begun to fill it. Until it is full, a nil value marks an answer since the scan's view
+	full  bool
+}
+
+// All returns the pending interrupts of the latest view, or nil if the caller must scan that view. If fill is set, the caller
+// must then call [PendingInterrupts.Fill]. The caller must hold the state's lock.
+func (p *PendingInterrupts) All() (all Interrupts, fill bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.full {
+		return maps.Clone(p.byKey), false
+	}
+	if fill = p.byKey == nil; fill {
+		p.byKey = make(Interrupts)
+	}
+	return nil, fill
+}
+
+// Fill takes the result of the scan.
+func (p *PendingInterrupts) Fill(scanned Interrupts, err error) {
+	var all Interrupts
+	if err == nil && len(scanned) <= cachedPending {
+		all = maps.Clone(scanned)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	meanwhile := p.byKey
+	if p.byKey, p.full = all, all != nil; p.full {
+		for key, i := range meanwhile {
+			p.set(key, i)
+		}
+	}
+}
+
+// flushed takes the changes of an overlay that the latest view includes from now on.
+func (p *PendingInterrupts) flushed(o *stored.Overlay) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byKey == nil {
+		return
+	}
+	for thread, changed := range o.Interrupts {
+		for id, i := range changed {
+			p.set(stored.InterruptKey{Thread: thread, ID: id}, i)
+		}
+	}
+	if p.full && len(p.byKey) > cachedPending {
+		p.byKey, p.full = nil, false
+	}
+}
+
+func (p *PendingInterrupts) set(key stored.InterruptKey, i *stored.Interrupt) {
+	switch {
+	case i != nil && i.Status == event.InterruptPending:
+		own := *i
+		own.ID, own.Call = strings.Clone(i.ID), strings.Clone(i.Call) // otherwise they keep their event in memory
+		p.byKey[key] = &own
+	case p.full:
+		delete(p.byKey, key)
+	default:
+		p.byKey[key] = nil
+	}
+}

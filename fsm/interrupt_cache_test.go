@@ -1,0 +1,55 @@
+package fsm
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+)
+
+func TestAnswerThatWasReadVanishesWithItsRun(t *testing.T) {
+	t.Parallel()
+	m := open(t, "")
+	defer m.close(t)
+	expect := func(want string) {
+		t.Helper()
+		v, err := m.Thread(t.Context(), "t", event.ThreadQuery{})
+		if err != nil || len(v.Interrupts) != 1 || string(v.Interrupts[0].Response) != want {
+			t.Fatalf("%+v, %v; want the answer %q", v.Interrupts, err, want)
+		}
+	}
+	m.do(t, batch(t, "asks", inThread("asks"), asks("i")), batch(t, "answers", answers("resolved", "i"), finished))
+	expect(`{"for":"i"}`)
+	expect(`{"for":"i"}`)
+	m.do(t, event.DeleteRun{Run: "answers"})
+	expect("")
+}
+
+func TestPendingInterruptsOfAllThreadsFollowFlushes(t *testing.T) {
+	t.Parallel()
+	m := open(t, "")
+	defer m.close(t)
+	expect := func(want ...string) {
+		t.Helper()
+		for _, when := range []string{"before", "after"} {
+			listed, _, err := m.Interrupts(t.Context(), event.InterruptQuery{}, func(event.ThreadID) bool { return true })
+			var got []string
+			for _, i := range listed {
+				got = append(got, i.InterruptID)
+			}
+			if err != nil || !slices.Equal(got, want) {
+				t.Fatalf("%s the flush: %v, %v; want %v", when, got, err, want)
+			}
+			m.flushNow(t)
+		}
+	}
+	m.do(t, batch(t, "first", inThread("first"), asks("a")))
+	m.flushNow(t)
+	expect("a")
+	m.do(t, batch(t, "second", answers("resolved", "a"), asks("b")))
+	expect("b")
+	m.restoreFrom(t, m)
+	expect("b")
+	m.do(t, event.DeleteRun{Run: "second"})
+	expect()
+}
