@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/gateway/flow"
 	"github.com/runlog/runlog/gateway/tail"
+	"github.com/runlog/runlog/internal/openfiles"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/tier"
 )
@@ -55,7 +56,7 @@ func TestSlowReaderIsCutOff(t *testing.T) {
 	h.awaitWatchers("r", 0)
 }
 
-// The memory for 200 readers is limited, even if half of them do not read. The slow readers do not delay the
+// The memory for many readers is limited, even if half of them do not read. The slow readers do not delay the
 // others.
 func TestManyReaders(t *testing.T) {
 	tier.Large(t)
@@ -63,15 +64,16 @@ func TestManyReaders(t *testing.T) {
 	h.large("r", 12)
 	h.append("r", finished())
 	tail := h.get("/v1/runs/r").json(t, "tail")
-	for range 100 {
+	each := min(100, openfiles.Own().Readers/4) // there are two kinds of readers, and this process has both ends of their connections
+	for range each {
 		h.stuck("/v1/runs/r/events")
 	}
-	h.awaitWatchers("r", 100)
+	h.awaitWatchers("r", each)
 	var before, during runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	var fast sync.WaitGroup
-	for range 100 {
+	for range each {
 		fast.Go(func() {
 			s := h.sse("/v1/runs/r/events?limit=200")
 			for i := range 200 {
@@ -90,7 +92,7 @@ func TestManyReaders(t *testing.T) {
 		t.Errorf("a tail read %d bytes at once", h.node.largest)
 	}
 	// At most two chunks for each reader, and the test's own memory.
-	if grown := int64(during.HeapAlloc) - int64(before.HeapAlloc); grown > 200*2*flow.ChunkBytes {
+	if grown := int64(during.HeapAlloc) - int64(before.HeapAlloc); grown > int64(2*each)*2*flow.ChunkBytes {
 		t.Errorf("the readers hold %d MiB", grown>>20)
 	}
 	s := h.sse("/v1/runs/r/events?from=" + fmt.Sprint(tail.(float64)-1))

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,4 +30,12 @@ func onlyKnownNames(env *testscript.Env) error {
 		}
 	})
 	return nil
+}
+
+// postJSON sends a body to a URL, and prints the headers of the response: post URL BODY.
+func postJSON(ts *testscript.TestScript, _ bool, args []string) {
+	resp, err := http.Post(args[0], "application/json", strings.NewReader(args[1]))
+	ts.Check(err)
+	defer resp.Body.Close()
+	ts.Check(resp.Header.Write(ts.Stdout()))
 }

@@ -45,6 +45,7 @@ func TestScript(t *testing.T) {
 			"backedup":    backedUp,
 			"archived":    archived,
 			"conflict":    conflict,
+			"post":        postJSON,
 
 			"conversation": conversation,
 			"supervisor":   supervisor,
