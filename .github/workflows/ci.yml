@@ -58,7 +58,11 @@ jobs:
         run: sudo rm -rf /usr/local/lib/android
       - name: Let the tests of faults and agents create their own networks
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run "$STEP"
+      - name: Run the Go tests of the second tier as root, because some mount disks or create networks
+        if: matrix.step == 'go'
+        run: sudo env "PATH=$PATH" CI=true .ci/run go
+      - if: matrix.step != 'go'
+        run: .ci/run "$STEP"
         env:
           STEP: ${{ matrix.step }}
           CHROMIUM: /usr/bin/google-chrome # Ubuntu packages Chromium only as a snap
