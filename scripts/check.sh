@@ -98,6 +98,23 @@ plan_python() { # file
   done
 }
 
+# plan_declarations plans the tests that compare the code with its lists of names, and with the manual.
+plan_declarations() { # file
+  case $1 in
+  *_test.go | */testdata/* | js/tests/*) ;;
+  *.go | docs/openapi.* | docs/reference/*)
+    plan test_go gateway/internal/names
+    plan go test -vet=off ./cmd/runlog -run GeneratedPages
+    plan test_go docs
+    ;;
+  js/*.js | js/*.ts)
+    plan test_javascript conformance/js/declarations.test.js
+    plan test_go docs
+    ;;
+  python/src/*) plan test_go docs ;;
+  esac
+}
+
 plan_file() {
   case $1 in
   go.mod | go.sum) plan go test -short ./... ;;
@@ -133,6 +150,7 @@ base=$(git merge-base "${1:-main}" HEAD) || {
 }
 while IFS= read -r -d '' file; do
   plan_file "$file"
+  plan_declarations "$file"
 done < <(git diff -z --name-only --no-renames "$base" && git ls-files -z --others --exclude-standard)
 if [ ${#commands[@]} = 0 ]; then
   echo "nothing was checked. If your change is already committed on main, run: make check BASE=HEAD~1"
