@@ -26,7 +26,19 @@ export async function toModelMessages(history, options) {
     if (role === "assistant") await prompt.addAnswer(parts);
   }
   const hasLostReasoning = hasSummary(all) && !all.some(({ metadata }) => metadata?.["runlog.keepsReasoning"]);
-  return hasLostReasoning ? prompt.messages().map(withoutLooseIds) : prompt.messages();
+  const messages = prompt.messages().map((message) => (message.role === "system" ? message : { ...message, content: message.content.map(withoutRole) }));
+  return hasLostReasoning ? messages.map(withoutLooseIds) : messages;
+}
+
+/**
+ * `@ai-sdk/openai-compatible` copies the options of a part into its message. With a `role` in them, a page would write an instruction.
+ * @param {any} part
+ */
+function withoutRole(part) {
+  if (!part.providerOptions) return part;
+  const providerOptions = structuredClone(part.providerOptions);
+  for (const options of Object.values(providerOptions)) delete options?.role;
+  return { ...part, providerOptions };
 }
 
 /**
