@@ -22,7 +22,7 @@ import { Scope } from "./scope.js";
  */
 
 /** The log may refuse the start record of a step with a longer name. */
-const longName = 10_000;
+export const longName = 10_000;
 
 /** Runner calls the functions of steps, and stores how each attempt ends. */
 export class Runner {

@@ -6,6 +6,7 @@ import { write } from "../holding/written.js";
 import { storeError } from "../records/record.js";
 import { Calls } from "./calls.js";
 import { Inbox } from "./inbox.js";
+import { longName } from "./runner.js";
 import { endOf } from "./waits.js";
 /** @import { Finished, Parts, Task } from "../types.js" */
 
@@ -78,7 +79,7 @@ export class Waiter {
   async #call(task, call, keyed, begun) {
     const { hold: { clock }, journal, tenant, waits } = this.#parts;
     // A deferred child does nothing yet, and a new host has the same key. Only the run after a reopened interrupt takes it from the record.
-    const needsBegin = !call.defer || journal.mayAnswer;
+    const needsBegin = !call.defer || journal.mayAnswer || task.name.length > longName;
     const starting = Promise.all([keyed, needsBegin && begun, this.#needLevel(call)]).then(([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call)));
     const [started] = await waits.look(Promise.all([starting, begun]));
     if (call.defer) return this.#store(task, typeof started.error === "string" ? { error: started.error, cause: started.cause } : { value: null });
