@@ -99,8 +99,8 @@ def in_order(results: list[Json], layout: Json) -> list[Json]:
 
 async def stored_items(execution: Execution, messages: list[Json]) -> dict[str, Json]:
     """Returns the items to which the layouts of a conversation refer, by their ids."""
-    answers = [(layout_in(one).get("run"), one["id"]) for one in messages if one["role"] == "assistant"]
-    newest = {run_id: id for run_id, id in answers if isinstance(run_id, str)}
+    answers = [(layout_in(one).get("run"), one) for one in messages if one["role"] == "assistant"]
+    newest = {run_id: answer for run_id, answer in answers if isinstance(run_id, str)}
     if not newest:
         return {}
     await execution.read_branch_runs()
@@ -110,9 +110,10 @@ async def stored_items(execution: Execution, messages: list[Json]) -> dict[str, 
     return {item["id"]: item for items in await asyncio.gather(*reads) for item in items}
 
 
-async def _items_of_run(execution: Execution, run_id: str, newest_answer: str) -> list[Json]:
+async def _items_of_run(execution: Execution, run_id: str, newest_answer: Json) -> list[Json]:
     """Each later turn needs them again. A run has more items only if it has a newer answer."""
-    memory, key = memory_of(execution.nodes), (LAYOUT, run_id, newest_answer)
+    layout = json.dumps(layout_in(newest_answer))  # it tells the run from a forgotten one with the same ids
+    memory, key = memory_of(execution.nodes), (LAYOUT, run_id, newest_answer["id"], layout)
     if known := memory.get(key):
         return [*json.loads(known)]
     items: list[Json] = []
