@@ -5,6 +5,7 @@ package crash
 import (
 	"io"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -67,13 +68,19 @@ func TestJoinWaitsForItsName(t *testing.T) {
 	name := newRelay(t)
 	g := newGroup(t, 1)
 	n2 := localnode.New(t, g.Dir, "n2")
+	logged := func(text string) func() bool {
+		return func() bool {
+			log, _ := os.ReadFile(n2.LogFile) // the node may not have written it yet
+			return strings.Contains(string(log), text)
+		}
+	}
 	for _, stale := range []struct{ target, logged string }{{"", "node n2 at " + name.Addr().String()}, {g.Nodes[0].Raft, "is n1, not n2"}} {
 		name.target.Store(stale.target)
 		n2.LogFile += ".next"
 		n2.Serve("--join", g.Servers(), "--no-voter", "--advertise-raft", name.Addr().String(), "--log-level", "info")
-		await.Until(t, "the node says why it waits", func() bool { return strings.Contains(n2.Log(), stale.logged) })
+		await.Until(t, "the node says why it waits", logged(stale.logged))
 		name.target.Store(n2.Raft)
-		await.Until(t, "the node has joined", func() bool { return strings.Contains(n2.Log(), "joined") })
+		await.Until(t, "the node has joined", logged("joined"))
 		n2.WaitReady()
 		n2.Stop()
 	}
