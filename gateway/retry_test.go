@@ -201,6 +201,28 @@ func TestRetryComesBeforeMessagesThatNoHostHasSeen(t *testing.T) {
 	h.has(h.claim(""), "runs.0.messages.#.id", `["a","first","second","third","dropped","b","fourth","c"]`)
 }
 
+func TestRetryKeepsItsPlaceWhenTheFailedRunIsDeleted(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	replies := func(id string) string {
+		return `{"type":"TEXT_MESSAGE_CHUNK","messageId":"` + id + `","delta":"x"}` + "\n" + finished()
+	}
+	h.ask("a", "t", "")
+	h.claim("")
+	h.ask("b", "t", enqueue)
+	h.node.skip(1)
+	h.end("a", agentFailed)
+	retry := h.retry("a")
+	h.claim("")
+	h.node.skip(1e9)
+	h.end(retry, replies("first"))
+	h.claim("")
+	h.end("b", replies("second"))
+	h.must(204, "DELETE", "/v1/runs/a", "")
+	h.ask("c", "t", "")
+	h.has(h.claim(""), "runs.0.messages.#.id", `["first","b","second","c"]`)
+}
+
 func TestRetryOfLostMessagesKeepsTheirOrder(t *testing.T) {
 	t.Parallel()
 	h := start(t)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -113,13 +114,8 @@ func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 	ordered := make([]*state.RunRead, 0, len(runs))
 	for _, s := range runs {
 		at := len(ordered)
-		if failed := s.Run.RetryOf(); failed != "" {
-			for i, before := range slices.Backward(ordered) {
-				if before.Run.ID == failed {
-					at = i + 1
-					break
-				}
-			}
+		if s.Run.RetryOf() != "" {
+			at = placeOfRetry(ordered, s.Run)
 		}
 		for i := at; i < len(ordered); i++ {
 			if later := ordered[i]; later.Run.Dispatch.Passed() {
@@ -131,6 +127,26 @@ func inTurnOrder(runs []*state.RunRead) []*state.RunRead {
 		ordered = slices.Insert(ordered, at, s)
 	}
 	return ordered
+}
+
+// placeOfRetry returns the index of a retry among the older runs of its thread. If the failed run is deleted, the retry still
+// comes before the messages that have waited for it. Otherwise the branch of the next turn would lack them.
+func placeOfRetry(older []*state.RunRead, retry *stored.Run) int {
+	for i, s := range slices.Backward(older) {
+		if retry.Retries(s.Run) {
+			return i + 1
+		}
+	}
+	at := len(older)
+	for i, s := range slices.Backward(older) {
+		wasOpen := !s.Run.Ended() || s.Run.EndedAt > retry.StartedAt
+		if wasOpen && s.Run.RetryOf() == "" {
+			at = i
+		} else if !state.Unseen(s.Run) {
+			break
+		}
+	}
+	return at
 }
 
 // followed returns the run that runs[i] follows on its branch. It is empty if the branch begins there. The runs are
