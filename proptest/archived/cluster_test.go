@@ -46,10 +46,10 @@ func start(t *testing.T, settings func(node int) archive.Config, options ...test
 	return c
 }
 
-// onMillisecond waits for the next whole millisecond and returns it. A leader counts whole milliseconds from this moment.
+// onMillisecond waits until the time is a whole millisecond, and returns it. A leader counts whole milliseconds from this moment.
 // So the leaders of two clusters give the same time to writes that they get at the same moment.
 func onMillisecond() time.Time {
-	next := time.Now().Truncate(time.Millisecond).Add(time.Millisecond)
+	next := time.Now().Add(time.Millisecond - 1).Truncate(time.Millisecond)
 	time.Sleep(time.Until(next))
 	return next
 }
