@@ -49,9 +49,9 @@ test("the page shows the queues, and pauses and resumes agents", async () => {
   await darkAndNarrow(page);
   await accessible(page);
   await page.getByRole("button", { name: "Resume all" }).click();
+  await page.getByText("All agents are paused.").waitFor({ state: "hidden" }); // this moves the rows
   await unnamed.getByRole("button", { name: "Resume" }).click();
   await unnamed.getByText("1 for a host").waitFor();
-  await page.getByText("All agents are paused.").waitFor({ state: "hidden" });
 
   await row.getByRole("link", { name: "2 for a resume" }).click();
   await page.getByRole("table", { name: "Runs" }).waitFor();
