@@ -73,7 +73,8 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.printAccess(t.Out, &info)
 }
 
-// open returns the backup as a file, because it is read twice. It copies a pipe to a temporary file, which release removes.
+// open returns the backup as a file, because it is read twice. It copies a pipe to a temporary file without a name, so that
+// a killed process leaves no copy of the data.
 func (c *restoreCmd) open(stdin io.Reader) (f *os.File, release func(), err error) {
 	if c.File != "-" {
 		f, err = os.Open(c.File)
@@ -90,15 +91,14 @@ func (c *restoreCmd) open(stdin io.Reader) (f *os.File, release func(), err erro
 	if f, err = os.CreateTemp("", "runlog-restore-*"); err != nil {
 		return nil, nil, err
 	}
-	release = func() {
-		f.Close()
-		os.Remove(f.Name())
+	if err = os.Remove(f.Name()); err == nil {
+		_, err = io.Copy(f, stdin)
 	}
-	if _, err := io.Copy(f, stdin); err != nil {
-		release()
+	if err != nil {
+		f.Close()
 		return nil, nil, fmt.Errorf("restore: copy standard input: %w", err)
 	}
-	return f, release, nil
+	return f, func() { f.Close() }, nil
 }
 
 // printArchived says whether a backup needs the archive.
