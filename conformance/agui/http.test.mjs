@@ -72,8 +72,9 @@ async function follow(threadId, url, { get = false, held = [] } = {}) {
   await Promise.race([told, done]);
   return { agent, done };
 }
-const connectTo = (threadId, n, held) => follow(threadId, `${node(n)}/v1/threads/${threadId}/connect`, { held });
-const joinRun = (threadId, run, n, held) => follow(threadId, `${node(n)}/v1/runs/${run}/events?join=snapshot`, { get: true, held });
+// The last write went to another node, so this node can be behind.
+const connectTo = (threadId, n, held) => follow(threadId, `${node(n)}/v1/threads/${threadId}/connect?consistency=linearizable`, { held });
+const joinRun = (threadId, run, n, held) => follow(threadId, `${node(n)}/v1/runs/${run}/events?join=snapshot&consistency=linearizable`, { get: true, held });
 
 // past creates two runs in a thread. One succeeds and leaves a state. The other fails while messages and calls
 // are open.
