@@ -156,8 +156,20 @@ if [ ${#commands[@]} = 0 ]; then
   echo "nothing was checked. If your change is already committed on main, run: make check BASE=HEAD~1"
   exit
 fi
+# All commands run, so that one check finds all omissions. With "if" or "||", bash would ignore failures inside a function.
+set +e
+trap 'exit 130' INT # go test handles Ctrl-C, so bash would go on
+failed=()
 for command in "${commands[@]}"; do
   printf '== %s(%ds)\n' "$command" "$SECONDS"
-  (eval "$command")
+  (
+    set -e
+    eval "$command"
+  )
+  [ $? = 0 ] || failed+=("${command% }")
 done
+if [ ${#failed[@]} != 0 ]; then
+  printf '== failed: %s\n' "${failed[@]}"
+  exit 1
+fi
 printf '== passed (%ds)\n' "$SECONDS"
