@@ -157,7 +157,7 @@ test("a credential without write learns nothing of the steps, and a refused retr
       await page.getByRole("button", { name: "Retry" }).waitFor();
       await ended(await ask("private", () => {}));
       await page.getByRole("button", { name: "Retry" }).click();
-      await page.getByRole("alert").getByText("The thread has gone on").waitFor();
+      await page.getByRole("alert").getByText(/The thread has gone on.*start a new one.*runlog retry --force/).waitFor();
     } else assert.equal(await page.getByRole("button", { name: "Retry" }).count(), 0);
     assert.deepEqual(errors, []);
   }

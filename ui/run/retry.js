@@ -7,11 +7,11 @@ import { withoutHashes } from "./steps.js";
 
 /** @import { Frame, Run, Step } from "../types.d.ts" */
 
-/** Why the cluster does not retry a run, by the `reason` of its answer. */
+/** Why the cluster does not retry a run, and what to do, by the `reason` of its answer. */
 const reasons = new Map([
-  ["thread_moved_on", "The thread has gone on, so this run cannot be continued."],
-  ["no_steps", "This run has called tools without steps. A retry would call them again."],
-  ["incomplete", "An earlier attempt of this run was deleted, so its finished steps are not known."],
+  ["thread_moved_on", "The thread has gone on after this run. Retry its newest run, or start a new one. If the later runs did no work, use runlog retry --force."],
+  ["no_steps", "This run has called tools without steps. A retry would call them again. Start a new run."],
+  ["incomplete", "An earlier attempt of this run was deleted, so its finished steps are not known. Start a new run."],
 ]);
 
 /** What a person must know before a retry with force, by the `reason` of the refusal. @type {Map<string, (step?: string) => string>} */
