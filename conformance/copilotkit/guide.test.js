@@ -69,6 +69,7 @@ it("the model gets the results of useFrontendTool and useHumanInTheLoop, also af
   (await say("And back")).call("chooseSeat");
   await button("Seat 4A").waitFor();
   await tab.reload();
+  await idle(); // until then, the button can belong to a provisional agent, which CopilotKit replaces
   await press("Seat 4A");
   assert.deepEqual((await reply(await stage.nextCall(), "Seated again")).slice(5), ["assistant: Seated.", "user: And back", ...seat]);
 });

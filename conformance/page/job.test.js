@@ -30,6 +30,7 @@ test("a job shows its input, its result, the instructions of its model, and the 
   await page.getByText("600 input and 33 output tokens", { exact: true }).waitFor();
   await page.getByText("With children: 4,600 input and 1,033 output tokens").waitFor();
   assert.ok(await page.getByRole("link", { name: `agent ${agent}` }).evaluate((link) => link.scrollWidth <= link.clientWidth));
+  for (const late of ["svg.timeline", "[data-child-run-id]"]) await page.locator(late).first().waitFor(); // they move the steps
   await page.locator('[data-step^="model"] button').click();
   await page.locator("[data-instructions]", { hasText: "Never pay <b>twice</b>." }).waitFor();
   await page.locator("[data-tools]", { hasText: "pay" }).waitFor();
