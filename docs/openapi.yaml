@@ -2043,7 +2043,7 @@ paths:
       summary: The documentation of this node's version, as a web page or as Markdown.
       parameters:
         - {name: page, in: path, required: true, description: "A path below docs, for example howto/monitor.md. Its Markdown is source/docs/howto/monitor.md. The page search finds sections.", schema: {type: string}}
-        - {name: q, in: query, description: "For the page search: the words that a section must have. The first 10 words and 200 characters count.", schema: {type: string}}
+        - {name: q, in: query, description: "For the page search: the words to look for. The first 10 words and 200 characters count.", schema: {type: string}}
       responses:
         "302":
           description: The address of the page's Markdown, if Accept begins with text/markdown.

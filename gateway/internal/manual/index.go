@@ -53,6 +53,8 @@ const indexHead = `# runlog
 > runlog is a replicated log of the events of AI agent runs. It gives agents durable execution, and readers one live conversation.
 
 This is the manual of this node's version, as Markdown. The links are relative to this file. To make an existing chat durable, begin with "Add runlog to your app".
+
+The pages also link to examples, code and the main README. This node does not serve them: the path after "docs/source/" is their path in the repository of runlog.
 `
 
 // Index returns /llms.txt. It links the Markdown of each page, and names the page's topics.

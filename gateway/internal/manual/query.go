@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"unicode"
@@ -9,28 +10,59 @@ import (
 // Everybody may search, so a query must be cheap. The search ignores what is beyond these limits.
 const (
 	maxQueryChars = 200
-	maxStems      = 10
+	maxTerms      = 10
 )
 
 // fillers are the words of a question that say nothing about its topic.
-var fillers = strings.Fields("a an and are can do does for how i in is it my of on the to what when where why with")
+var fillers = strings.Fields("a an and are can do does for happens how i in is it my of on the to what when where why with")
 
 // query is what a reader looks for, in the form of [fold].
 type query struct {
 	phrase string
-	stems  []string // the beginnings of its words, each after a space
+	terms  []term
+	absent []string // the words that no section has
 }
 
-func newQuery(text string) query {
+// term is a word of a query.
+type term struct {
+	stem   string  // its beginning, after a space
+	weight float64 // a rare word says more about the topic. The weights of a query add up to 1
+}
+
+func newQuery(text string, entries []*entry) query {
 	q := query{phrase: fold(text)}
 	words := strings.Fields(q.phrase)
 	if topics := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return slices.Contains(fillers, w) }); len(topics) > 0 {
 		words = topics
 	}
-	for _, word := range words[:min(len(words), maxStems)] {
-		q.stems = append(q.stems, " "+stem(word))
+	var total float64
+	for _, word := range words[:min(len(words), maxTerms)] {
+		t := term{stem: " " + stem(word)}
+		if t.weight = rarity(t.stem, entries); t.weight == 0 {
+			q.absent = append(q.absent, word)
+			continue
+		}
+		q.terms = append(q.terms, t)
+		total += t.weight
+	}
+	for i := range q.terms {
+		q.terms[i].weight /= total
 	}
 	return q
+}
+
+// rarity returns the inverse document frequency of a stem, or 0 if no entry has it.
+func rarity(stem string, entries []*entry) float64 {
+	var found float64
+	for _, e := range entries {
+		if strings.Contains(e.text, stem) {
+			found++
+		}
+	}
+	if found == 0 {
+		return 0
+	}
+	return math.Log(1 + float64(len(entries))/found)
 }
 
 // fold returns the words of a text in lower case, with one space before and after each.
@@ -41,7 +73,7 @@ func fold(text string) string {
 
 // stem removes the ending of an English word, so that "deleting" finds "delete", and "retries" finds "retry".
 func stem(word string) string {
-	for _, ending := range []string{"ing", "ies", "ed", "es", "s", "e", "y"} {
+	for _, ending := range []string{"ing", "ion", "ies", "ed", "es", "s", "e", "y"} {
 		if rest, ok := strings.CutSuffix(word, ending); ok && (len(rest) > 3 || len(rest) == 3 && ending == "s") {
 			return rest
 		}
@@ -49,14 +81,17 @@ func stem(word string) string {
 	return word
 }
 
-// fit says how well a folded text fits the query: up to 1 for its words, and 2 for the exact phrase.
+// fit says how well a folded text fits the query: up to 1 for its words, 2 if it has the phrase, and 3 if it is the phrase.
 func (q query) fit(folded string) (fit float64) {
-	if strings.Contains(folded, q.phrase) {
+	switch {
+	case folded == q.phrase:
+		return 3
+	case strings.Contains(folded, q.phrase):
 		return 2
 	}
-	for _, stem := range q.stems {
-		if strings.Contains(folded, stem) {
-			fit += 1 / float64(len(q.stems))
+	for _, t := range q.terms {
+		if strings.Contains(folded, t.stem) {
+			fit += t.weight
 		}
 	}
 	return fit

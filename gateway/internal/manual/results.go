@@ -8,18 +8,19 @@ import (
 )
 
 const (
-	shownHits    = 50
+	shownHits    = 20
 	excerptWords = 40
 )
 
-// Search returns the page /docs/search, which links the sections with all words of a text.
+// Search returns the page /docs/search, which links the sections that fit a text best.
 func Search(text string) ([]byte, error) {
 	text = fmt.Sprintf("%.*s", maxQueryChars, text)
-	q := newQuery(text)
-	hits, err := find(q)
+	entries, err := allEntries()
 	if err != nil {
 		return nil, err
 	}
+	q := newQuery(text, entries)
+	hits := find(q, entries)
 	var b strings.Builder
 	fmt.Fprintf(&b, "<h1>Search</h1>\n<p>%s</p>\n<ol class=\"hits\">\n", outcome(q, len(hits)))
 	for _, h := range hits[:min(len(hits), shownHits)] {
@@ -36,10 +37,11 @@ func Search(text string) ([]byte, error) {
 
 func outcome(q query, hits int) string {
 	switch {
-	case len(q.stems) == 0:
-		return "Type the words that you look for."
+	case len(q.absent) > 0:
+		return fmt.Sprintf(`No section has “%s”. <a href="reference/glossary.md">The glossary</a> lists the manual's terms.`,
+			html.EscapeString(strings.Join(q.absent, "” or “")))
 	case hits == 0:
-		return `No section has all these words. Try fewer words, or those of <a href="reference/glossary.md">the glossary</a>.`
+		return "Type the words that you look for."
 	case hits == 1:
 		return "One section matches."
 	case hits > shownHits:

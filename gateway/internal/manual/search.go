@@ -30,7 +30,7 @@ var allEntries = sync.OnceValues(func() (entries []*entry, err error) {
 	return entries, err
 })
 
-// hit is a section that has all words of a query.
+// hit is a section that has words of a query.
 type hit struct {
 	*entry
 	score   float64
@@ -41,29 +41,25 @@ type hit struct {
 var weights = map[string]float64{guides: 1, reference: 0.9, forContributors: 0.4}
 
 // find returns the hits of a query, the best first.
-func find(q query) (hits []hit, err error) {
-	if len(q.stems) == 0 {
-		return nil, nil
-	}
-	entries, err := allEntries()
+func find(q query, entries []*entry) (hits []hit) {
 	for _, e := range entries {
 		if h, ok := e.match(q); ok {
 			hits = append(hits, h)
 		}
 	}
 	slices.SortStableFunc(hits, func(a, b hit) int { return cmp.Compare(b.score, a.score) })
-	return hits, err
+	return hits
 }
 
 // match scores a section by its heading, by its best passage, and by how much of its text is about the query.
 func (e *entry) match(q query) (h hit, ok bool) {
 	var density float64 // below 1
-	for _, stem := range q.stems {
-		count := float64(strings.Count(e.text, stem))
-		if count == 0 {
-			return hit{}, false
-		}
-		density += count / (count + 1 + float64(len(e.text))/1000) / float64(len(q.stems))
+	for _, t := range q.terms {
+		count := float64(strings.Count(e.text, t.stem))
+		density += t.weight * count / (count + 1 + float64(len(e.text))/1000)
+	}
+	if density == 0 {
+		return hit{}, false
 	}
 	var best float64
 	for i, passage := range e.passages {
@@ -72,6 +68,6 @@ func (e *entry) match(q query) (h hit, ok bool) {
 		}
 	}
 	heading := q.fit(e.heading)
-	h.entry, h.score = e, (heading+max(heading, best)+density)*weights[e.page.part()]
+	h.entry, h.score = e, (heading+max(heading, best)+2*density)*weights[e.page.part()]
 	return h, true
 }

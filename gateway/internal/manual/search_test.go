@@ -9,25 +9,33 @@ import (
 // A reader's words lead to the section, which is among the first three hits.
 func TestFind(t *testing.T) {
 	t.Parallel()
+	entries, err := allEntries()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for text, want := range map[string]string{
 		"Sub-path":                 "reference/operations.md#proxies",
 		"delete a run":             "howto/delete.md#delete-a-run",
-		"extra data":               "howto/your-app.md#",
-		"troubleshooting":          "howto/repair.md#",
+		"extra data":               "howto/your-app.md#2-let-the-route-create-a-run",
+		"troubleshooting":          "howto/repair.md#repair-a-cluster",
 		"How do I replace my pod?": "howto/kubernetes.md#replace-a-pod",
 		"replacing pods":           "howto/kubernetes.md#replace-a-pod",
 		"above_chars":              "reference/steps.md#summaries",
 		"proxy_read_timeout":       "howto/cluster.md#behind-a-proxy",
 		"--check-origins":          "reference/access.md#cors",
+		"POST /v1/runs":            "reference/routes.md#post-v1runs",
+		"authentication":           "reference/access.md#access-control",
+		"upgrade without downtime": "howto/cluster.md#rolling-upgrade",
+		"count tokens and dollars": "howto/inspect.md#count-tools-and-tokens",
 		"OpenAI Agents SDK":        "python/README.md#openai-agents-sdk",
 	} {
-		hits, err := find(newQuery(text))
+		hits := find(newQuery(text, entries), entries)
 		var first []string
 		for _, h := range hits[:min(len(hits), 3)] {
 			first = append(first, nameOf(h.page.file)+"#"+h.section.anchor)
 		}
-		if !slices.ContainsFunc(first, func(link string) bool { return strings.HasPrefix(link, want) }) {
-			t.Errorf("%q finds %v, want %s (%v)", text, first, want, err)
+		if !slices.Contains(first, want) {
+			t.Errorf("%q finds %v, want %s", text, first, want)
 		}
 	}
 }
@@ -37,8 +45,8 @@ func TestSearchPage(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                          "Type the words",
 		"?! \xff":                   "Type the words",
-		"lease 租约":                  "No section",
-		"the":                       "These are the best 50.",
+		"lease 租约":                  "No section has “租约”.",
+		"the":                       "These are the best 20.",
 		`"><b>{main}`:               `value="&#34;&gt;&lt;b&gt;{main}"`,
 		"analysts prefix":           "<mark>&lt;prefix&gt;",
 		strings.Repeat("ä", 10_000): `value="` + strings.Repeat("ä", maxQueryChars) + `"`,
