@@ -226,7 +226,7 @@ test("an approval does not count for a question that has replaced the shown one"
 });
 
 test("an arriving interrupt leaves the focus on Approve, and takes no click that was meant for another", async () => {
-  for (const id of ["old", "mine"]) await ended(await ask(`focus:${id}`, asking({ [id]: {} })));
+  for (const id of ["mine", "gone"]) await ended(await ask(`focus:${id}`, asking({ [id]: {} })));
   const { page, errors } = await visit("/ui/interrupts?prefix=focus:");
   const approve = (/** @type {string} */ id) => question(page, id).getByRole("button", { name: "Approve" });
   await approve("mine").focus();
@@ -234,7 +234,7 @@ test("an arriving interrupt leaves the focus on Approve, and takes no click that
   await page.evaluate(() => { const now = performance.now(); performance.now = () => now; });
   let changed = Promise.resolve("");
   await page.route("**/v1/interrupts?*", (route) => changed.then(() => route.continue()));
-  changed = host.deleteThread("focus:old").then(() => ask("focus:new", asking({ new: {} }))).then(ended);
+  changed = host.deleteThread("focus:gone").then(() => ask("focus:new", asking({ new: {} }))).then(ended);
   await listed(page, "data-interrupt-id", "mine", "new");
   assert.ok(await approve("mine").evaluate((button) => button === document.activeElement));
   await accessible(page);
@@ -247,6 +247,30 @@ test("an arriving interrupt leaves the focus on Approve, and takes no click that
   assert.doesNotMatch(await page.locator("body").ariaSnapshot(), /question|answer/i);
   assert.deepEqual(errors, []);
 });
+
+for (const [list, before] of Object.entries({ short: 1, full: 48 })) {
+  test(`arriving interrupts move no card of a ${list} list`, async () => {
+    const names = (/** @type {string} */ name, /** @type {number} */ length) => Array.from({ length }, (_, i) => name + i);
+    const arrive = (/** @type {string[]} */ ids) => ask(`${list}:${ids[0]}`, asking(Object.fromEntries(ids.map((id) => [id, {}])))).then(ended);
+    const shown = names("shown", before), late = names("late", 5);
+    await arrive(["oldest"]);
+    await arrive(shown);
+    const { page, errors } = await visit(`/ui/interrupts?prefix=${list}:`);
+    const places = () => page.locator("[data-interrupt-id]").evaluateAll((cards) => cards.map((card) => [card.dataset.interruptId, card.getBoundingClientRect().y]));
+    await listed(page, "data-interrupt-id", "oldest", ...shown);
+    const first = await places();
+
+    for (const id of late) {
+      await arrive([id]);
+      await question(page, id).waitFor();
+    }
+    assert.deepEqual((await places()).slice(0, -late.length), first);
+    assert.equal(await page.getByRole("button", { name: "More interrupts" }).count(), 0);
+    await host.deleteThread(`${list}:oldest`);
+    await listed(page, "data-interrupt-id", ...shown, ...late);
+    assert.deepEqual(errors, []);
+  });
+}
 
 test("a thread shows each question with the call that it has asked about", async () => {
   for (const euros of [10, 900]) {

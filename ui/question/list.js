@@ -5,7 +5,7 @@ import { isUpgraded, needsUpgrade } from "../node/caller.js";
 import { followChanges, soon } from "../node/changes.js";
 import { getExact } from "../node/request.js";
 import { answered, isAnswered } from "./answered.js";
-import { Cards } from "./cards.js";
+import { Cards, keyOf } from "./cards.js";
 
 /** @import { Frame, Question } from "../types.d.ts" */
 
@@ -14,6 +14,9 @@ const statuses = { pending: "open", expired: "expired", resolved: "resolved", ca
 
 /** How many questions the page looks for at first, and with each click. */
 const step = 50;
+
+/** How much further it looks for shown cards that newer questions have displaced. This also limits the growth of the list. */
+const further = 500;
 
 /** @param {Frame} frame */
 export async function open(frame) {
@@ -30,7 +33,7 @@ export async function open(frame) {
   let next;
   let most = step, requests = 0;
   const load = async () => {
-    const request = ++requests, answer = await read(path(), most);
+    const request = ++requests, answer = await readAgain(path(), most, found?.questions ?? []);
     if (request !== requests) return; // a newer request is on its way
     found = answer;
     frame.draw();
@@ -55,7 +58,7 @@ export async function open(frame) {
       <span class="space"></span>${copyCurl(() => curl(path()))}</div>
     ${!found ? html`<p class="empty">Loading…</p>` : html`${cards.draw(found.questions.filter((q) => !isAnswered(q)))}${answered(found.questions.filter(isAnswered))}
       ${found.questions.length > 0 ? nothing : html`<p class="empty">There is no ${statuses[status()]} interrupt.</p>`}
-      ${found.more ? html`<button @click=${() => { most += step; again(); }}>More interrupts</button>` : nothing}`}
+      ${found.more ? html`<button @click=${() => { most = (found?.questions.length ?? 0) + step; again(); }}>More interrupts</button>` : nothing}`}
     ${next ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a href="/ui/runs/${encodeURIComponent(next)}">See the run that has it</a>.</p>` : nothing}</section>`);
 
   const reload = soon(load, frame.fail);
@@ -69,6 +72,18 @@ export async function open(frame) {
 }
 
 /**
+ * Returns the shown cards that still apply, and the other questions below them. So no button moves when a question arrives.
+ * @param {string} path @param {number} most @param {Question[]} shown
+ */
+async function readAgain(path, most, shown) {
+  const cards = shown.filter((q) => !isAnswered(q)).map(keyOf), newest = await read(path, most);
+  const keys = new Set([...cards, ...newest.questions.map(keyOf)]);
+  const all = newest.more && keys.size > newest.questions.length ? await read(path, most + further) : newest;
+  const byKey = new Map(all.questions.map((q) => [keyOf(q), q])), questions = [...keys].flatMap((key) => byKey.get(key) ?? []);
+  return { questions, more: all.more || questions.length < byKey.size };
+}
+
+/**
  * Follows the cursors until there are enough questions. It returns all questions of a run or none, because they are
  * answered together.
  * @param {string} path @param {number} most
@@ -77,7 +92,7 @@ async function read(path, most) {
   /** @type {Question[]} */
   const questions = [];
   for (let cursor = ""; ;) {
-    const page = await getExact(`${path}&limit=${step}${cursor && `&cursor=${encodeURIComponent(cursor)}`}`);
+    const page = await getExact(`${path}&limit=${Math.min(most, further)}${cursor && `&cursor=${encodeURIComponent(cursor)}`}`);
     questions.push(...page.interrupts);
     cursor = page.nextCursor;
     if (!cursor) return { questions, more: false };
