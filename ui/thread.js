@@ -74,7 +74,8 @@ export async function open(frame) {
     const failed = new FailedTurns(branch, known?.runs ?? thread.runs);
     void causes.read(failed.runs);
     const above = (/** @type {Message} */ m) => html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === firstSeen ? viewMark : nothing}`;
-    return html`<section class="run" data-thread-id=${frame.id}>
+    const silent = messages.length === 0 && inTurnOrder(thread.runs).some((r) => r.ended); // until then, it can be a chat that has only begun
+    return html`<section class="run" data-thread-id=${frame.id} ?data-silent=${silent}>
       <div class="bar">${title.draw(thread)}${thread.activeRun ? status(thread.activeRun) : nothing}<span class="space"></span>
         ${head ? nothing : downloadMarkdown(frame, `${path}/markdown`, frame.id)}${copyCurl(() => curl(path))}</div>
       ${metadataChips(thread.metadata, "/ui/threads", "title")}

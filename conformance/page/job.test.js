@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { runlog } from "../../js/index.js";
 import { fetchFor } from "../../js/models.js";
-import { accessible, applied, cluster, darkAndNarrow, open, stop } from "./stage.js";
+import { accessible, applied, cluster, darkAndNarrow, open, post, stop, Writer } from "./stage.js";
 
 after(stop);
 
@@ -72,4 +72,28 @@ test("the steps of a job have the whole page until it has a message", async (t) 
   await step.waitFor();
   assert.ok(await share() < 0.5);
   assert.deepEqual(errors, []);
+});
+
+/** Opens a page, and returns the part of its width that the panel has when a text is shown. @param {string} path @param {string} text */
+async function panelShare(path, text) {
+  await applied();
+  const { page, errors } = await open(path);
+  await page.getByText(text).first().waitFor();
+  const share = await page.locator(".panel").evaluate((panel) => panel.clientWidth / innerWidth);
+  assert.deepEqual(errors, []);
+  await page.close();
+  return share;
+}
+
+test("a job has the whole page before its first step", async () => {
+  await post("/v1/runs", { runId: "unserved", agent: "nobody", takeoverMs: 600_000, input: { shelf: 8 } }, { "Idempotency-Key": "unserved" });
+  assert.ok(await panelShare("/ui/runs/unserved", "shelf") > 0.9);
+});
+
+test("a thread keeps the room for a chat until a run has ended without messages", async () => {
+  const run = await Writer.create("quiet", { threadId: "quiet" });
+  assert.ok(await panelShare("/ui/runs/quiet", "Nothing was said yet") < 0.5);
+  assert.ok(await panelShare("/ui/threads/quiet", "Nothing was said yet") < 0.5);
+  await run.add({ type: "RUN_ERROR", message: "The shelf is gone." });
+  assert.ok(await panelShare("/ui/threads/quiet", "This turn failed.") > 0.9);
 });

@@ -33,7 +33,7 @@ export function runPage(view) {
   const what = sentence(moment, live, view.outline?.waitAt(moment.offset), found !== undefined);
   const steps = live ? view.steps.steps : stepsAt(view.steps.steps, moment.offset, run.updatedAt);
   const names = Object.entries(tabs).filter(([key]) => key !== "steps" || view.steps.steps.length > 0), usual = names[1][0];
-  const silent = hasOnlySteps(view);
+  const input = view.input.want(view.tail > 0), silent = isSilentJob(view, input);
   const tab = names.some(([key]) => key === view.tab) ? view.tab : view.narrow && !silent ? "transcript" : usual;
   const beside = tab === "transcript" ? usual : tab; // a wide page has the transcript, too
   const counts = /** @type {{[tab: string]: number}} */ ({ steps: steps.length, tools: moment.tools.length });
@@ -56,7 +56,7 @@ export function runPage(view) {
         : html`${run.lease ? html`${epochMark(run.epoch)} ${holder(view)} · ` : nothing}${count(moment.offset, "event")} · began ${ago(run.startedAt)}`}</p>
     </div>
     ${facts(view, steps)}
-    ${job(view.input.want(view.tail > 0), view.run, view.steps.returned, run.ended)}
+    ${job(input, view.run, view.steps.returned, run.ended)}
     ${view.cards.draw(questions.filter((q) => !isAnswered(q)))}${answered(questions.filter(isAnswered))}
     ${time(view)}
     <div class="heads">
@@ -76,9 +76,12 @@ export function runPage(view) {
     ${keyList()}</section>`;
 }
 
-/** Whether a run has steps, but no messages. The whole run counts, so that the slider keeps the layout. @param {RunView} view */
-function hasOnlySteps({ steps, outline, live, moment }) {
-  return steps.steps.length > 0 && !outline?.messages.length && (live?.moment ?? moment).messages.length === 0;
+/**
+ * Whether a run has steps or the input of a job, but no messages. The whole run counts, so that the slider keeps the layout.
+ * @param {RunView} view @param {string | undefined} input
+ */
+function isSilentJob({ steps, outline, live, moment }, input) {
+  return (steps.steps.length > 0 || Boolean(input)) && !outline?.messages.length && (live?.moment ?? moment).messages.length === 0;
 }
 
 /** The shown moment, and the questions of the run as they are now. When none is open, no call is pending. @param {RunView} view */
