@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -95,9 +96,10 @@ func (e entry) check(t *testing.T, language, calls string, declared declarations
 	if calls == "" {
 		return
 	}
-	// packages.md says once that the calls take a signal.
-	listed := slices.Concat(listedOptions(section(t, e.address), language), e.elsewhere, []string{"signal"})
+	text := section(t, e.address)
 	for call := range strings.SplitSeq(calls, ",") {
+		// packages.md says once that the calls take a signal.
+		listed := slices.Concat(listedOptions(text, language, call), e.elsewhere, []string{"signal"})
 		if len(declared[call]) == 0 {
 			t.Errorf("found no options of %s in %s", call, language)
 		}
@@ -122,21 +124,52 @@ func section(t *testing.T, address string) string {
 	return ""
 }
 
-// listedOptions returns the names in the column of a language, from the rows that have a default.
-func listedOptions(text, language string) (names []string) {
+// listedOptions returns the names in the column of a language, from the rows that apply to a call and have a default.
+func listedOptions(text, language, call string) (names []string) {
 	for table := range strings.SplitSeq(text, "\n\n") {
 		rows := strings.Split(strings.TrimSpace(table), "\n")
 		heads := strings.Split(rows[0], "|")
 		column := max(slices.Index(heads, " "+language+" "), slices.Index(heads, " option "))
-		byDefault := slices.Index(heads, " default ")
+		byDefault, calls := slices.Index(heads, " default "), slices.Index(heads, " call ")
 		if column < 0 || byDefault < 0 {
 			continue
 		}
 		for _, row := range rows[1:] {
-			if cells := strings.Split(row, "|"); len(cells) == len(heads) && strings.TrimSpace(cells[byDefault]) != "" {
+			cells := strings.Split(row, "|")
+			if len(cells) != len(heads) || strings.TrimSpace(cells[byDefault]) == "" {
+				continue
+			}
+			if calls < 0 || includesCall(cells[calls], call) {
 				names = append(names, captures(codeSpan, cells[column])...)
 			}
 		}
 	}
 	return names
+}
+
+var callName = regexp.MustCompile("`(\\w+)[^`]*`")
+
+// includesCall reads a cell of the column "call": names, "all but" with names, "all" or "both".
+// The name patchRun also stands for Python's _client.patch_run.
+func includesCall(cell, call string) bool {
+	cell = strings.TrimSpace(cell)
+	call = strings.ReplaceAll(call[strings.LastIndex(call, ".")+1:], "_", "")
+	named := slices.ContainsFunc(captures(callName, cell), func(name string) bool { return strings.EqualFold(name, call) })
+	if strings.HasPrefix(cell, "all but ") {
+		return !named
+	}
+	return named || cell == "all" || cell == "both"
+}
+
+func TestAnOptionIsListedOnlyForItsCalls(t *testing.T) {
+	t.Parallel()
+	const table = "| call | option | default |\n" +
+		"| all | `a` | none |\n" +
+		"| all but `runs` | `b` | none |\n" +
+		"| `runs`, `patchRun(id, options)` | `c` | none |\n"
+	for call, want := range map[string]string{"run": "a b", "runs": "a c", "_client.patch_run": "a b c"} {
+		if got := strings.Join(listedOptions(table, "Python", call), " "); got != want {
+			t.Errorf("%s has the options %q, want %q", call, got, want)
+		}
+	}
 }
