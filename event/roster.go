@@ -49,8 +49,11 @@ const (
 	LevelConversations Level = 14
 	// LevelIdleRuns lets runs that have done nothing block less. It adds no kind.
 	LevelIdleRuns Level = 15
+	// LevelSnapshotOrder gives the hosts of runs that begin at this level their messages in the order of a MESSAGES_SNAPSHOT.
+	// It adds no kind.
+	LevelSnapshotOrder Level = 16
 	// LevelCurrent is the highest level that this build can apply.
-	LevelCurrent = LevelIdleRuns
+	LevelCurrent = LevelSnapshotOrder
 )
 
 // ClusterMember is what the cluster stores about one node, in addition to its Raft configuration.
@@ -77,6 +80,8 @@ type Roster struct {
 	UpgradedAt Time
 	// ConversationsAt is the same for LevelConversations.
 	ConversationsAt Time
+	// SnapshotOrderAt is the same for LevelSnapshotOrder.
+	SnapshotOrderAt Time
 }
 
 // HadLifetimes reports whether the cluster had [LevelLifetimes] at a time of its log.
@@ -85,6 +90,11 @@ func (r *Roster) HadLifetimes(at Time) bool { return r.Level >= LevelLifetimes &
 // HadConversations reports whether the cluster had [LevelConversations] at a time of its log.
 func (r *Roster) HadConversations(at Time) bool {
 	return r.Level >= LevelConversations && at > r.ConversationsAt
+}
+
+// HadSnapshotOrder reports whether the cluster had [LevelSnapshotOrder] at a time of its log.
+func (r *Roster) HadSnapshotOrder(at Time) bool {
+	return r.Level >= LevelSnapshotOrder && at > r.SnapshotOrderAt
 }
 
 // Member returns the member of that id.

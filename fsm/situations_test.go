@@ -436,6 +436,7 @@ func TestTimeOfTheUpgrade(t *testing.T) {
 	for to, timeOf := range map[event.Level]func(*event.Roster) event.Time{
 		event.LevelLifetimes:     func(r *event.Roster) event.Time { return r.UpgradedAt },
 		event.LevelConversations: func(r *event.Roster) event.Time { return r.ConversationsAt },
+		event.LevelSnapshotOrder: func(r *event.Roster) event.Time { return r.SnapshotOrderAt },
 	} {
 		for from, want := range map[event.Level]event.Time{event.LevelSteps - 1: 0, event.LevelSteps: 1002, to - 1: 1002} {
 			m := open(t, "")

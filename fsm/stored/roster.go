@@ -17,17 +17,18 @@ const (
 	rosterVersionTimes         = 3 // the eras have times: only clusters of event.LevelLifetimes have it
 	rosterVersionUpgraded      = 4 // written after an upgrade to event.LevelLifetimes
 	rosterVersionConversations = 5 // written after an upgrade to event.LevelConversations
+	rosterVersionSnapshotOrder = 6 // written after an upgrade to event.LevelSnapshotOrder
 )
 
 var rosterKey = []byte{keyRoster}
 
 // EncodeRoster returns the stored form.
 //
-// Layout: version u8, 1, 2 after a restore, 3 after a restore at level 13, 4 after an upgrade to level 13, or 5 after one
-// to level 14; from version 2: the next leader begins an era flag, count uvarint, and per era its number and its first
-// index, uvarint each, and from version 3 its time varint; from version 4: the time of the upgrade to level 13 varint; in
-// version 5: that to level 14 varint; level uvarint, 0 means 1; count uvarint; per member: id, directory's id, HTTP
-// address, str each; to vote flag.
+// Layout: version u8, 1, 2 after a restore, 3 after a restore at level 13, and 4, 5 or 6 after an upgrade to level 13, 14
+// or 16; from version 2: the next leader begins an era flag, count uvarint, and per era its number and its first
+// index, uvarint each, and from version 3 its time varint; from version 4: the time of the upgrade to level 13 varint; from
+// version 5: that to level 14 varint; in version 6: that to level 16 varint; level uvarint, 0 means 1; count uvarint; per
+// member: id, directory's id, HTTP address, str each; to vote flag.
 func EncodeRoster(r *event.Roster) []byte {
 	var e Encoder
 	version := versionOfRoster(r)
@@ -49,6 +50,9 @@ func EncodeRoster(r *event.Roster) []byte {
 	if version >= rosterVersionConversations {
 		e.Varint(int64(r.ConversationsAt))
 	}
+	if version >= rosterVersionSnapshotOrder {
+		e.Varint(int64(r.SnapshotOrderAt))
+	}
 	e.Uvarint(uint64(r.Level))
 	e.Uvarint(uint64(len(r.Members)))
 	for _, m := range r.Members {
@@ -63,6 +67,8 @@ func EncodeRoster(r *event.Roster) []byte {
 // versionOfRoster returns the oldest version that can hold a roster.
 func versionOfRoster(r *event.Roster) byte {
 	switch {
+	case r.SnapshotOrderAt != 0:
+		return rosterVersionSnapshotOrder
 	case r.ConversationsAt != 0:
 		return rosterVersionConversations
 	case r.UpgradedAt != 0:
@@ -80,7 +86,7 @@ func decodeRoster(b []byte) (*event.Roster, error) {
 	r := new(event.Roster)
 	switch v := d.Byte(); v {
 	case rosterVersion:
-	case rosterVersionEras, rosterVersionTimes, rosterVersionUpgraded, rosterVersionConversations:
+	case rosterVersionEras, rosterVersionTimes, rosterVersionUpgraded, rosterVersionConversations, rosterVersionSnapshotOrder:
 		r.Refounded = d.Flag()
 		for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {
 			era := event.Era{Number: d.Uvarint(), Index: d.Uvarint()}
@@ -95,8 +101,11 @@ func decodeRoster(b []byte) (*event.Roster, error) {
 		if v >= rosterVersionConversations {
 			r.ConversationsAt = event.Time(d.Varint())
 		}
+		if v >= rosterVersionSnapshotOrder {
+			r.SnapshotOrderAt = event.Time(d.Varint())
+		}
 	default:
-		return nil, unknownVersion("the roster", v, rosterVersionConversations)
+		return nil, unknownVersion("the roster", v, rosterVersionSnapshotOrder)
 	}
 	r.Level = event.Level(d.Uvarint())
 	for n := d.Uvarint(); n > 0 && d.Err() == nil; n-- {

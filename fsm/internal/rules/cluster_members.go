@@ -63,6 +63,9 @@ func raiseLevel(tx *transaction, c *event.RaiseLevel) (event.Result, error) {
 	if r.Level >= event.LevelSteps && r.Level < event.LevelConversations && c.Level >= event.LevelConversations {
 		r.ConversationsAt = tx.now
 	}
+	if r.Level >= event.LevelSteps && r.Level < event.LevelSnapshotOrder && c.Level >= event.LevelSnapshotOrder {
+		r.SnapshotOrderAt = tx.now
+	}
 	r.Level = max(r.Level, c.Level)
 	result := keepRoster(tx, &r)
 	tellLessorOfAgents(tx)

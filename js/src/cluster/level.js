@@ -16,7 +16,7 @@ export const lifetimesLevel = 13;
 /** The level of a cluster that lists threads without children. */
 export const idleRunsLevel = 15;
 /** The level of the nodes that this package was released with. */
-export const packageLevel = 15;
+export const packageLevel = 16;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */
 const graceMs = 3000;
 

@@ -24,7 +24,7 @@ from ._http import Answer, InvalidRequest, NoAnswer, Request, Silence, ThroughPr
 from ._rejections import LookUp, settle
 from ._slots import ShortRequests
 
-PACKAGE_LEVEL = 15  # of the nodes that this package was released with
+PACKAGE_LEVEL = 16  # of the nodes that this package was released with
 T = TypeVar("T")
 
 logger = logging.getLogger("runlog")
