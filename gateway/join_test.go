@@ -54,3 +54,27 @@ func TestJoin(t *testing.T) {
 		t.Errorf("joined an empty run: %+v", f)
 	}
 }
+
+// The published client keeps its own order of the messages that it has. So it must drop them if a snapshot changes their order.
+func TestJoinedClientsGetTheOrderOfASnapshot(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	const user, reply = `{"id":"u","role":"user","content":"Q"}`, `{"id":"a","role":"assistant","content":"A"}`
+	const reasoning = `{"id":"r","role":"reasoning","content":"hm"}`
+	snapshot := `{"type":"MESSAGES_SNAPSHOT","messages":[` + user + "," + reply + `],"timestamp":1}`
+	h.run("r", `{"type":"REASONING_MESSAGE_CHUNK","messageId":"r","delta":"hm"}`, `{"type":"TEXT_MESSAGE_CHUNK","messageId":"a","delta":"A"}`)
+	s := h.sse("/v1/runs/r/events?join=snapshot")
+	s.event() // RUN_STARTED
+	s.event() // the messages so far
+	s.event() // the open chunk stream
+	h.append("r", snapshot, snapshot)
+	for _, want := range []frame{
+		{data: `{"type":"MESSAGES_SNAPSHOT","messages":[{"id":"u","role":"reasoning","content":""}]}`},
+		{id: "3", data: `{"type":"MESSAGES_SNAPSHOT","timestamp":1,"messages":[` + user + "," + reasoning + "," + reply + `]}`},
+		{id: "4", data: snapshot},
+	} {
+		if got := s.event(); got.id != want.id || got.data != want.data {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}

@@ -28,7 +28,7 @@ func CallWithID(transcript Fold, id string) Call {
 	t := transcript.(*transcriptFold)
 	c := Call{ID: id, OriginalID: id}
 	for key, uses := range t.names.again { // in any order: an id is given only once
-		if key.space == callIDs && slices.Contains(uses[1:], id) {
+		if key.space == callIDs && key.id != id && slices.Contains(uses, id) {
 			c.OriginalID = key.id
 		}
 	}

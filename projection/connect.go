@@ -15,15 +15,19 @@ func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, kno
 	t := transcript.(*transcriptFold)
 	var first []byte
 	if t.misplaces(known) {
-		m := &message{id: t.conv.head.msg.id, role: roleReasoning, kind: contentText}
-		first = m.appendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":[`))
-		first = append(first, ']')
-		if t.hasActivity() { // otherwise the client's own activities stay
-			first = append(first, `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":null}}`...)
-		}
-		first = append(first, '}')
+		first = t.dropMessages()
 	}
 	return prelude(run, thread, t, state, first)
+}
+
+// dropMessages returns a snapshot after which the client has only one message, with the id of the transcript's first one.
+func (t *transcriptFold) dropMessages() []byte {
+	m := &message{id: t.conv.head.msg.id, role: roleReasoning, kind: contentText}
+	b := append(m.appendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":[`)), ']')
+	if t.hasActivity() { // otherwise the client's own activities stay
+		b = append(b, `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":null}}`...)
+	}
+	return append(b, '}')
 }
 
 // misplaces reports whether a client with these ids would show the transcript in another order. This is the case if the

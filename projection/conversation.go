@@ -16,8 +16,8 @@ type conversation struct {
 	repeats    bool               // two messages or two calls have the same id, so the indexes do not have everything
 }
 
-// entry is a place in the array. Two entries can have the same message: a MESSAGES_SNAPSHOT puts one message at each
-// place where its id was. The client then changes both at once.
+// entry is a place in the array. In a [KindLevel15Transcript], two entries can have the same message: a MESSAGES_SNAPSHOT
+// puts one message at each place where its id was. The client then changes both at once.
 type entry struct {
 	msg        *message
 	prev, next *entry

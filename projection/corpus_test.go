@@ -63,11 +63,23 @@ func compareCorpus(t *testing.T, runs []corpus.Run, want int) {
 		t.Errorf("the corpus has %d runs, want %d", len(runs), want)
 	}
 	for _, r := range runs {
-		got := foldAll(KindTranscript, records(r.Events)).AppendJSON(nil)
+		got := inClientOrder(t, foldAll(KindTranscript, records(r.Events)), foldAll(KindLevel15Transcript, records(r.Events)))
 		if digest(t, knownToClients(t, got)) != ends[r.Name] {
 			t.Errorf("%s: the client holds something else than %s", r.Name, got)
 		}
 	}
+}
+
+// inClientOrder returns the messages of a transcript in the order that level 15 shares with the published client. It fails if
+// their content differs. TestProjectionsAgree in package proptest checks the transcript's own order.
+func inClientOrder(t testing.TB, transcript, level15 Fold) []byte {
+	t.Helper()
+	got, want := transcript.AppendJSON(nil), level15.AppendJSON(nil)
+	sorted := func(list []byte) [][]byte { return slices.SortedFunc(slices.Values(elementsOf(list)), bytes.Compare) }
+	if !slices.EqualFunc(sorted(got), sorted(want), bytes.Equal) || !HasSnapshot(transcript) && !bytes.Equal(got, want) {
+		t.Errorf("the transcript is\n%s\nbut at level 15\n%s", got, want)
+	}
+	return want
 }
 
 // The log of a single run ends at its first terminal event. Events that were recorded after it change no message.
@@ -128,7 +140,7 @@ func ownRuns(t testing.TB) []ownRun {
 func TestEveryPrefixIsWhatTheClientHolds(t *testing.T) {
 	t.Parallel()
 	for _, r := range ownRuns(t) {
-		transcript, state := New(KindTranscript), New(KindState)
+		transcript, level15, state := New(KindTranscript), New(KindLevel15Transcript), New(KindState)
 		want := []byte("{}")
 		for i, line := range r.client {
 			if string(line) == "error" {
@@ -138,8 +150,9 @@ func TestEveryPrefixIsWhatTheClientHolds(t *testing.T) {
 				want = line
 			}
 			transcript.Apply(r.records[i])
+			level15.Apply(r.records[i])
 			state.Apply(r.records[i])
-			got := transcript.AppendJSON([]byte(`{"messages":`))
+			got := append([]byte(`{"messages":`), inClientOrder(t, transcript, level15)...)
 			got = state.AppendJSON(append(got, `,"state":`...))
 			sameJSON(t, r.name+" after "+string(r.records[i].Raw), knownToClients(t, append(got, '}')), want, true)
 		}

@@ -3,9 +3,9 @@
 // Folds are pure: they read no clock, no random source and no map order. So every node computes the same bytes from the
 // same records, at every offset, whether it starts from the first record or from a checkpoint.
 //
-// # The transcript is what the published client shows
+// # The transcript has what the published client shows
 //
-// [KindTranscript] computes, record by record, the messages array of npm @ag-ui/client 1.0.5. It includes the client's
+// [KindTranscript] computes, record by record, the messages of npm @ag-ui/client 1.0.5. It includes the client's
 // enforcement (unknown members are dropped), its chunk expansion (transformChunks) and its reducer
 // (defaultApplyEvents), but not its verifier, because the events of a strict run were checked when they were appended.
 // Producers use ids again. So before an event reaches the reducer, naming gives each message and each call an id that
@@ -13,6 +13,9 @@
 // event that it cannot read. It also uses events in which required fields are absent, because recorded runs contain
 // many of them. An absent id counts as an id of its own. Where the client would still add a second message with an id,
 // the fold gives it another one; see [conversation.placeFor].
+//
+// After a MESSAGES_SNAPSHOT, the transcript has the order of the snapshot, while the client keeps its own.
+// [Joined.Snapshot] brings a client to the same order.
 //
 // The deprecated THINKING_* events (up to AG-UI 0.0.59) are reasoning. They have no ids, and each client creates random
 // ones. Here they get numbers.

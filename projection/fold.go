@@ -37,6 +37,9 @@ const (
 	KindTools      Kind = 2
 	KindState      Kind = 3
 	KindOutline    Kind = 4
+	// KindLevel15Transcript is the transcript by the rules before [event.LevelSnapshotOrder]: it merges a MESSAGES_SNAPSHOT in the
+	// order of the published client. The steps of older runs depend on it. It can be used wherever KindTranscript can.
+	KindLevel15Transcript Kind = 5
 )
 
 // String returns the kind's name.
@@ -50,6 +53,8 @@ func (k Kind) String() string {
 		return "state"
 	case KindOutline:
 		return "outline"
+	case KindLevel15Transcript:
+		return "level15-transcript"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }
@@ -65,6 +70,10 @@ func New(kind Kind) Fold {
 		return newState()
 	case KindOutline:
 		return newOutline()
+	case KindLevel15Transcript:
+		t := newTranscript()
+		t.names.level15 = true
+		return t
 	}
 	panic("projection: no such " + kind.String())
 }

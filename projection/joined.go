@@ -96,7 +96,7 @@ func (j *Joined) pair(f *fields) [][]byte {
 			return j.leaveOut(f)
 		}
 	case event.TypeToolCallResult:
-		if j.names.naming.answersWithdrawn(f) {
+		if j.names.naming.ignoresResult(f) {
 			return j.leaveOut(f)
 		}
 	case event.TypeStepStarted, event.TypeStepFinished, event.TypeSubagentStarted, event.TypeSubagentFinished, event.TypeSubagentError:

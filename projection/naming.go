@@ -26,6 +26,7 @@ import (
 //   - Everything that starts in a later run is new, except a call without a result.
 //   - A result belongs to the call with that id that waits for one. An earlier run can have made this call.
 //   - The messages of a snapshot or of an input are those of the conversation, in the same order.
+//   - A call in an earlier turn of a snapshot is none that the current run has streamed; see [turnNames].
 //
 // An id that naming created can come back in an event, because hosts and clients read it from transcripts. It then
 // refers to the same message or call as in the transcript.
@@ -33,6 +34,8 @@ type naming struct {
 	run      uint64 // the current run's number in its thread, from 1
 	ended    bool   // its terminal event was taken, so a RUN_STARTED begins the next run
 	thinking thinking
+	turn     turnNames
+	level15  bool // see [KindLevel15Transcript]
 
 	used  map[uint64]uint64  // ids in use, hashed: the number of the run that first used them
 	again map[idKey][]string // for an id with several uses: their unique ids, the oldest first
@@ -89,7 +92,7 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 
 // begin starts another run. It keeps only the calls without a result.
 func (n *naming) begin(run uint64) {
-	n.run, n.ended, n.thinking = run, false, thinking{}
+	n.run, n.ended, n.thinking, n.turn = run, false, thinking{}, turnNames{}
 	clear(n.messages)
 	for id, c := range n.calls {
 		if c.answered {

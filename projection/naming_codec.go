@@ -8,8 +8,8 @@ import (
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
-// names writes a naming: the run, the ids in use, the ids with several uses, what ids refer to now, and the
-// withdrawn ids.
+// names writes a naming: the run, the ids in use, the ids with several uses, what ids refer to now, the
+// withdrawn ids, and the turn.
 func (e *encoder) names(n *naming) {
 	e.Uvarint(n.run)
 	e.Flag(n.ended)
@@ -63,9 +63,17 @@ func (e *encoder) names(n *naming) {
 			e.Text(m[id])
 		}
 	}
-	e.Uvarint(uint64(len(n.withdrawn)))
-	for _, h := range sortedKeys(n.withdrawn) {
-		e.Uint64(h)
+	for _, set := range []map[uint64]bool{n.withdrawn, n.turn.completed} {
+		e.Uvarint(uint64(len(set)))
+		for _, h := range sortedKeys(set) {
+			e.Uint64(h)
+		}
+	}
+	e.Text(n.turn.userMessage)
+	e.Uvarint(uint64(len(n.turn.streamed)))
+	for _, id := range sortedKeys(n.turn.streamed) {
+		e.Text(id)
+		e.Uvarint(uint64(n.turn.streamed[id]))
 	}
 }
 
@@ -106,7 +114,14 @@ func (d *decoder) names(n *naming) {
 			put(m, id, d.Text())
 		}
 	}
+	for _, set := range []*map[uint64]bool{&n.withdrawn, &n.turn.completed} {
+		for range d.count() {
+			put(set, d.Uint64(), true)
+		}
+	}
+	n.turn.userMessage = d.Text()
 	for range d.count() {
-		put(&n.withdrawn, d.Uint64(), true)
+		id := d.Text()
+		put(&n.turn.streamed, id, int(d.Uvarint()))
 	}
 }

@@ -148,6 +148,7 @@ func (r *renaming) callStart(f *fields) {
 	}
 	if c == nil {
 		c = r.addCall(id)
+		put(&r.turn.streamed, id, r.turn.streamed[id]+1)
 	}
 	if r.restoreCall(c.name) {
 		// The call gets a new message, unless its own one was removed with it and can be created again.

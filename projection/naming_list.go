@@ -2,6 +2,7 @@ package projection
 
 import (
 	"bytes"
+	"maps"
 
 	"github.com/runlog/runlog/event/scan"
 )
@@ -11,6 +12,7 @@ type lineup struct {
 	places int // in the list, with this id
 	seen   int
 	skip   int // uses before the first one in the list
+	lacks  int // uses after the last one in the list
 	known  int // uses in the conversation
 }
 
@@ -26,7 +28,7 @@ func (l lineups) count(space idSpace, id string) {
 }
 
 // next returns what the next place with an id refers to, or false if it is not in the conversation yet. If the list has
-// an id less often than the conversation, the list's beginning is missing.
+// an id less often than the conversation, the list's beginning is missing, except for [lineup.lacks].
 func (l lineups) next(n *naming, space idSpace, id string) (string, bool) {
 	key := idKey{space, id}
 	at, uses := l[key], n.again[key]
@@ -34,9 +36,9 @@ func (l lineups) next(n *naming, space idSpace, id string) (string, bool) {
 		if at.known = len(uses); at.known == 0 && n.known(space, n.latest(space, id)) {
 			at.known = 1
 		}
-		at.skip = max(0, at.known-at.places)
-		for _, name := range uses[min(1, len(uses)):] {
-			if l[idKey{space, name}] != nil {
+		at.skip = max(0, at.known-at.places-at.lacks)
+		for _, name := range uses {
+			if name != id && l[idKey{space, name}] != nil {
 				at.skip = 0 // the ids in the list are different, so it is clear which uses they are
 			}
 		}
@@ -59,6 +61,12 @@ type listed struct {
 	role    role
 	answers []byte   // the call to which a tool message belongs
 	calls   [][]byte // ids
+
+	// [renaming.listMessages] sets these.
+	name     string // the unique id
+	found    bool   // the conversation has had the message
+	older    bool   // it has had it before the current run's events
+	streamed bool   // the current run has written the only message with this id
 }
 
 // readList parses a messages array. It skips messages of an envelope, because they already have the right ids.
@@ -124,11 +132,36 @@ func readListed(v []byte) listed {
 // get new ids. In a snapshot they belong to the current run, in an input to earlier ones.
 func (r *renaming) list(raw []byte, snapshot bool) {
 	list, l := readList(raw)
-	if snapshot {
+	list = r.listMessages(list, l, snapshot)
+	beginning := 0 // of the current run's turn
+	if !snapshot {
+		r.noteInput(list)
+	} else {
 		clear(r.results) // messages that are not in the snapshot are gone
+		clear(r.turn.completed)
+		if !r.level15 {
+			beginning = r.separateTurns(list, l)
+		}
 	}
 	callNames := make(map[string]string) // calls in the list so far
-	last := make(map[string][]byte)      // messages by id
+	for i, m := range list {
+		if i == beginning {
+			maps.DeleteFunc(callNames, func(id, _ string) bool { return r.turn.streamed[id] > 0 && r.waiting(id) != nil })
+		}
+		r.listCalls(m, l, callNames, snapshot)
+		if m.answers != nil && (snapshot || !m.found) { // an input does not change existing messages
+			r.listResult(m, callNames, snapshot, i < beginning)
+		}
+	}
+	if snapshot {
+		r.leaveCalls(callNames)
+	}
+}
+
+// listMessages names the messages of a list, and returns them without exact repetitions.
+func (r *renaming) listMessages(list []listed, l lineups, snapshot bool) []listed {
+	named := list[:0]
+	last := make(map[string][]byte) // messages by id
 	for _, m := range list {
 		id := string(keyBytes(m.id))
 		if bytes.Equal(last[id], m.raw) {
@@ -136,44 +169,56 @@ func (r *renaming) list(raw []byte, snapshot bool) {
 			continue
 		}
 		last[id] = m.raw
-		name, found := l.next(r.naming, messageIDs, id)
-		if !found {
-			name = r.enter(id, m.role, snapshot)
+		if m.name, m.found = l.next(r.naming, messageIDs, id); !m.found {
+			m.name = r.enter(id, m.role, snapshot)
 		}
-		r.set(m.id, name)
-		enters := snapshot || !found // an input does not change existing messages
-		if u := r.messages[id]; snapshot && u != nil && u.name == name {
+		r.set(m.id, m.name)
+		m.older = m.found && r.used[hashID(messageIDs, m.name)] < r.run
+		if u := r.messages[id]; snapshot && u != nil && u.name == m.name {
 			u.assistant, u.ofCall = m.role == roleAssistant, false
+			m.streamed = m.found && m.name == id && l[idKey{messageIDs, id}].places == 1
 		}
-		for _, c := range m.calls {
-			id := string(keyBytes(c))
-			call, found := l.next(r.naming, callIDs, id)
-			if !found && !enters {
-				continue
-			}
-			if !found {
-				call = r.enterCall(id, name, snapshot)
-			}
-			if snapshot {
-				r.restoreCall(call)
-			}
-			callNames[id] = call
-			r.set(c, call)
-		}
-		if m.answers != nil && enters {
-			about := string(keyBytes(m.answers))
-			call, ok := callNames[about]
-			if !ok {
-				call = r.naming.call(about)
-			}
-			r.answer(call)
-			r.set(m.answers, call)
-			put(&r.results, hashID(messageIDs, name), hashID(callIDs, call))
-		}
+		named = append(named, m)
 	}
-	if snapshot {
-		r.leaveCalls(callNames)
+	return named
+}
+
+// listCalls names the calls of a listed message, and adds them to callNames.
+func (r *renaming) listCalls(m listed, l lineups, callNames map[string]string, snapshot bool) {
+	for _, c := range m.calls {
+		id := string(keyBytes(c))
+		call, found := l.next(r.naming, callIDs, id)
+		if !found && m.found && !snapshot {
+			continue // an input does not change existing messages
+		}
+		if !found {
+			call = r.enterCall(id, m.name, snapshot)
+		}
+		if snapshot {
+			r.restoreCall(call)
+		}
+		callNames[id] = call
+		r.set(c, call)
 	}
+}
+
+// listResult names the call of a listed result.
+func (r *renaming) listResult(m listed, callNames map[string]string, snapshot, inEarlierTurn bool) {
+	about := string(keyBytes(m.answers))
+	call, isListed := callNames[about]
+	switch {
+	case isListed:
+	case inEarlierTurn:
+		call = r.callOfEarlierTurn(about)
+	default:
+		call = r.naming.call(about)
+	}
+	if snapshot && !r.level15 && !m.older && r.calls[about] != nil {
+		put(&r.turn.completed, hashID(callIDs, call), true)
+	}
+	r.answer(call)
+	r.set(m.answers, call)
+	put(&r.results, hashID(messageIDs, m.name), hashID(callIDs, call))
 }
 
 // leaveCalls records which calls have lost their messages, because a snapshot does not contain them.

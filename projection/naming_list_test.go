@@ -57,7 +57,7 @@ func TestListsOfReusedIDs(t *testing.T) {
 		{"the host's whole history", "m:ONE m--r2:TWO", snapshot(message("m", "ONE"), message("m", "TWO"))},
 		{"more than the thread has", "m:ONE m--r2:TWO m--r3:THREE", snapshot(message("m", "ONE"), message("m", "TWO"), message("m", "THREE"))},
 		{"the end of the history", "m--r2:TWO", snapshot(message("m", "TWO"))},
-		{"ids of the transcript", "m:ONE m--r2:TWO", snapshot(message("m--r2", "TWO"), message("m", "ONE"))},
+		{"ids of the transcript", "m--r2:TWO m:ONE", snapshot(message("m--r2", "TWO"), message("m", "ONE"))},
 		{"a message listed twice", "m:ONE m--r2:TWO n:x", snapshot(message("m", "ONE"), message("m", "TWO"), message("n", "x"), message("n", "x"))},
 		{"a client's history", "m:one m--r2:two n:x", input(message("m", "one"), message("m--r2", "two"), message("n", "x"))},
 		{"a host's history as input", "m:one m--r2:two n:x", input(message("m", "one"), message("m", "two"), message("n", "x"))},

@@ -5,57 +5,29 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// messagesSnapshot merges a MESSAGES_SNAPSHOT. Existing messages keep their order. Messages that the snapshot names are
-// replaced in place, and the others are removed (for exceptions see keeps). New messages follow in the snapshot's
-// order.
+// messagesSnapshot replaces the messages with those of a MESSAGES_SNAPSHOT. For those that stay, see [omissions.keeps].
 func (t *transcriptFold) messagesSnapshot(f *fields) {
 	snapshot, ok := parseMessages(f.get(fMessages))
 	if !ok {
 		return
 	}
-	last := make(map[string]*message, len(snapshot)) // the last message with each id
-	var has omissions
-	quoted := make(map[string]bool) // ids that an envelope repeats: these messages still exist
-	for _, m := range snapshot {
-		if m.envelope() {
-			quoted[keyOf(m.id)] = true
-			continue
-		}
-		last[keyOf(m.id)] = m
-		has.activity = has.activity || m.role == roleActivity
-		has.reasoning = has.reasoning || m.role == roleReasoning
+	merge := t.inSnapshotOrder
+	if t.names.level15 {
+		merge = t.inClientOrder
 	}
-	has.owned, has.ownsAll, has.declared = activityAuthority(f.get(fMetadata))
-
-	msgs := make([]*message, 0, max(t.conv.len, len(snapshot)))
-	present := make(map[string]bool, len(msgs))
-	for e := t.conv.head; e != nil; e = e.next {
-		key := keyOf(e.msg.id)
-		m := last[key]
-		switch {
-		case m != nil:
-			m.shared = present[key]
-			if e.msg.untrusted() && m.role == e.msg.role { // many hosts repeat their input without its metadata
-				m.meta.merge([]byte(`{"` + event.UntrustedKey + `":true}`))
-			}
-		case quoted[key], has.keeps(e.msg):
-			m = e.msg
-		default:
-			continue
-		}
-		present[key] = true
-		msgs = append(msgs, m)
-	}
-	for _, m := range snapshot {
-		if !present[keyOf(m.id)] && !m.envelope() {
-			msgs = append(msgs, m)
-		}
-	}
+	msgs := merge(snapshot, omissionsOf(snapshot, f.get(fMetadata)))
 	t.conv.rebuild(keepResults(msgs))
 	t.conv.renameRepeats()
-	t.bytes = 0
+	t.bytes, t.hasSnapshot = 0, true
 	for _, m := range msgs {
 		t.bytes += m.size()
+	}
+}
+
+// inheritUntrusted keeps the mark of the message that m replaces, because many hosts repeat their input without its metadata.
+func (m *message) inheritUntrusted(replaced *message) {
+	if replaced.untrusted() && m.role == replaced.role {
+		m.meta.merge([]byte(`{"` + event.UntrustedKey + `":true}`))
 	}
 }
 
@@ -64,6 +36,18 @@ type omissions struct {
 	activity, reasoning bool            // the snapshot contains such messages
 	declared, ownsAll   bool            // its metadata says which activity types it owns; it owns all of them
 	owned               map[string]bool // by key of the activity type
+}
+
+func omissionsOf(snapshot []*message, meta []byte) *omissions {
+	has := new(omissions)
+	for _, m := range snapshot {
+		if !m.envelope() {
+			has.activity = has.activity || m.role == roleActivity
+			has.reasoning = has.reasoning || m.role == roleReasoning
+		}
+	}
+	has.owned, has.ownsAll, has.declared = activityAuthority(meta)
+	return has
 }
 
 // keeps reports whether an existing message stays although the snapshot does not name it. If a host sends no activities

@@ -51,19 +51,19 @@ func TestThreadsOfTheCorpus(t *testing.T) {
 		if !recorded && !corpus.IsGenerated(thread.Runs[0]) {
 			continue
 		}
-		transcript, state := New(KindTranscript), New(KindState)
+		transcript, level15, state := New(KindTranscript), New(KindLevel15Transcript), New(KindState)
 		for i, want := range thread.Ends {
 			run, ok := byName[thread.Runs[i]]
 			if !ok {
 				t.Fatalf("the corpus has no run %s", thread.Runs[i])
 			}
-			BeginRun(transcript, event.RunID(thread.Runs[i]))
-			BeginRun(state, event.RunID(thread.Runs[i]))
-			for _, r := range run {
-				transcript.Apply(r)
-				state.Apply(r)
+			for _, f := range []Fold{transcript, level15, state} {
+				BeginRun(f, event.RunID(thread.Runs[i]))
+				for _, r := range run {
+					f.Apply(r)
+				}
 			}
-			held := state.AppendJSON(append(transcript.AppendJSON([]byte(`{"messages":`)), `,"state":`...))
+			held := state.AppendJSON(slices.Concat([]byte(`{"messages":`), inClientOrder(t, transcript, level15), []byte(`,"state":`)))
 			if got := digest(t, append(held, '}')); got != want {
 				t.Errorf("%v after run %d: digest %s, want %s of\n%.3000s", thread.Runs, i, got, want, held)
 			}

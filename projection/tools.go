@@ -8,7 +8,7 @@ import (
 )
 
 // toolsFold computes the history of a run's tool calls. If a call appears only in a message (of a snapshot or of the
-// run's input), the run did not make it, and it is not listed.
+// run's input), the run did not make it, and it is not listed. But a listed call can get its result from such a message.
 type toolsFold struct {
 	names naming
 	lanes lanes
@@ -93,7 +93,11 @@ func (t *toolsFold) take(f *fields, now moment) {
 	case event.TypeRunStarted:
 		t.leaveRun()
 		t.names.withdrawLeftoverCalls(f, t.withdraw)
-		t.inputResults(f, now)
+		t.listedResults(scan.Member(f.get(fInput), "messages"), now, stamp{})
+	case event.TypeCustom:
+		t.listedResults(f.takenMessages(), now, stamp{})
+	case event.TypeMessagesSnapshot:
+		t.listedResults(f.get(fMessages), now, f.stamp())
 	case event.TypeRunFinished:
 		t.finish(f.get(fOutcome))
 	}
@@ -153,7 +157,7 @@ func (t *toolsFold) end(key []byte, now moment) {
 // call has failed or was interrupted, a later run can also replace its result.
 func (t *toolsFold) result(f *fields, now moment) {
 	c, message := t.byID[string(f.key(fToolCallID))], string(f.get(fMessageID))
-	if c == nil {
+	if c == nil || t.names.closesCompleted(f) {
 		return
 	}
 	corrects, replaces := message != "" && message == c.resultMessageID, (c.failed || c.interrupted) && c.resultRun != t.run
@@ -174,19 +178,25 @@ func (t *toolsFold) answer(c *toolCall, messageID, content string, now moment) {
 	c.resultMessageID, c.result = messageID, content
 }
 
-// inputResults reads the client's results: a tool message in a run's input is the result of a call of an earlier run.
-func (t *toolsFold) inputResults(f *fields, now moment) {
-	if len(t.list) == 0 || !scan.IsObject(f.get(fInput)) {
+// listedResults gives calls their first results from a list of messages. An input has those of the client's tools. Some servers
+// send all results only in snapshots.
+func (t *toolsFold) listedResults(messages []byte, now moment, at stamp) {
+	if len(t.list) == 0 {
 		return
 	}
-	msgs, _ := parseMessages(scan.Member(f.get(fInput), "messages"))
-	for _, m := range msgs {
-		if m.role != roleTool {
+	list := scan.Elements(messages)
+	for v, ok := list.Next(); ok; v, ok = list.Next() {
+		id := scan.Member(v, "toolCallId")
+		if !scan.IsString(id) {
 			continue
 		}
-		if c := t.byID[keyOf(m.toolCallID)]; c != nil && c.resulted == nil && !m.envelope() {
+		c := t.byID[string(keyBytes(id))]
+		if c == nil || c.resulted != nil {
+			continue
+		}
+		if m := parseMessage(v); m.role == roleTool && !m.envelope() {
 			t.answer(c, m.id, string(m.appendContent(nil)), now)
-			c.failed = m.reportsFailure()
+			c.failed, c.endStamp = m.reportsFailure(), at
 		}
 	}
 }

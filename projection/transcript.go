@@ -6,7 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// transcriptFold computes the messages array of the published client.
+// transcriptFold computes the messages of a run or a thread.
 type transcriptFold struct {
 	names naming
 	lanes lanes
@@ -17,6 +17,8 @@ type transcriptFold struct {
 	streaming map[string]bool
 	summary   newestSummary
 	bytes     int // estimated serialised size
+
+	hasSnapshot bool
 }
 
 func newTranscript() *transcriptFold {
@@ -216,7 +218,7 @@ func (t *transcriptFold) callEnd(key []byte) *call {
 
 // callResult adds a message, or corrects the message that has the same id and belongs to the same call.
 func (t *transcriptFold) callResult(f *fields) {
-	if t.names.answersWithdrawn(f) {
+	if t.names.ignoresResult(f) {
 		return
 	}
 	id, e := t.conv.placeFor(string(f.get(fMessageID)), func(m *message) bool {

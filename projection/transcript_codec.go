@@ -1,9 +1,9 @@
 package projection
 
 // MarshalBinary returns the fold: the messages (each once), their places in the array, the calls whose arguments are
-// being sent, the names, the open chunk streams, the open spans, the newest summary.
+// being sent, the names, the open chunk streams, the open spans, the newest summary, and whether it has had a snapshot.
 func (t *transcriptFold) MarshalBinary() ([]byte, error) {
-	e := newEncoder(KindTranscript, transcriptVersion, t.Size())
+	e := newEncoder(t.kind(), transcriptVersion, t.Size())
 	number := make(map[*message]int, t.conv.len)
 	var table []*message
 	var places []int
@@ -33,12 +33,20 @@ func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	e.lanes(&t.lanes)
 	e.spans(&t.spans)
 	e.summary(&t.summary)
+	e.Flag(t.hasSnapshot)
 	return e.B, nil
+}
+
+func (t *transcriptFold) kind() Kind {
+	if t.names.level15 {
+		return KindLevel15Transcript
+	}
+	return KindTranscript
 }
 
 // UnmarshalBinary replaces the fold.
 func (t *transcriptFold) UnmarshalBinary(data []byte) error {
-	d, err := newDecoder(KindTranscript, transcriptVersion, data)
+	d, err := newDecoder(t.kind(), transcriptVersion, data)
 	if err != nil {
 		return err
 	}
@@ -62,6 +70,7 @@ func (t *transcriptFold) UnmarshalBinary(data []byte) error {
 	d.lanes(&n.lanes)
 	d.spans(&n.spans)
 	d.summary(&n.summary)
+	n.hasSnapshot, n.names.level15 = d.Flag(), t.names.level15
 	if err := d.end(); err != nil {
 		return err
 	}

@@ -41,6 +41,26 @@ func TestChangedFoldHasNewVersion(t *testing.T) {
 	}
 }
 
+// The prompts of runs that began at level 15 must not change, so the code of that release is the oracle.
+func TestLevel15TranscriptIsThatOfItsRelease(t *testing.T) {
+	runs := runsToCompare(t)
+	input, err := json.Marshal(runs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := release.Source(t, release.Commit(t, event.LevelIdleRuns), "go.mod", "go.sum", "event", "internal", "projection")
+	released := checkpointsIn(t, dir, input, "json")[KindTranscript]
+	for i, run := range runs {
+		fold := New(KindLevel15Transcript)
+		for _, raw := range run {
+			fold.Apply(event.Record{Raw: raw})
+		}
+		if got := fold.AppendJSON(nil); !bytes.Equal(got, released[i]) {
+			t.Fatalf("got %s\nwant %s\nfrom %s", got, released[i], bytes.Join(run, []byte("\n")))
+		}
+	}
+}
+
 // runsToCompare returns the events of each beginning of each script, of the other test runs, and of drawn runs.
 func runsToCompare(t *testing.T) (runs [][][]byte) {
 	add := func(run []event.Record) {
@@ -72,10 +92,10 @@ func runsToCompare(t *testing.T) (runs [][][]byte) {
 }
 
 // checkpointsIn returns the checkpoints that the module in a folder writes.
-func checkpointsIn(t *testing.T, module string, input []byte) (checkpoints map[Kind][][]byte) {
+func checkpointsIn(t *testing.T, module string, input []byte, args ...string) (checkpoints map[Kind][][]byte) {
 	program, err := filepath.Abs("testdata/checkpointer/main.go")
 	if err == nil {
-		err = json.Unmarshal(outputOf(t, module, input, "go", "run", program), &checkpoints)
+		err = json.Unmarshal(outputOf(t, module, input, append([]string{"go", "run", program}, args...)...), &checkpoints)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -28,10 +28,10 @@ func (n *naming) isWithdrawn(space idSpace, name string) bool {
 	return len(n.withdrawn) > 0 && n.withdrawn[hashID(space, name)]
 }
 
-// answersWithdrawn reports whether an event with unique ids is the result of a withdrawn call. The cluster writes such a
-// result when it ends the run. A result without its call would make the history unusable for models.
-func (n *naming) answersWithdrawn(f *fields) bool {
-	return f.typ == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.key(fToolCallID)))
+// ignoresResult reports whether an event with unique ids is the result of a withdrawn call, or [naming.closesCompleted]. The
+// cluster writes such results when it ends the run. Either would make the history unusable for models.
+func (n *naming) ignoresResult(f *fields) bool {
+	return f.typ == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.key(fToolCallID))) || n.closesCompleted(f)
 }
 
 // restoreCall records that the call with this unique id is in the conversation. It reports whether it was withdrawn.

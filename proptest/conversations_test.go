@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/proptest/conversation"
 )
 
-// exampleConversations returns a conversation with every feature, and a short one for each ending.
+// exampleConversations returns a conversation with every feature, the same from a server with every habit, and a short one for
+// each ending.
 func exampleConversations() map[string]conversation.Conversation {
 	type text = conversation.Text
 	examples := map[string]conversation.Conversation{"every feature": {
@@ -28,6 +29,10 @@ func exampleConversations() map[string]conversation.Conversation {
 		}},
 		Ending: conversation.Completed,
 	}}
+	withHabits := examples["every feature"]
+	withHabits.Server = conversation.Server{NoInput: true, MessageSnapshots: true, NewIDs: true, NoResultEvents: true, EarlierTurn: true}
+	withHabits.Ending = conversation.HostLost
+	examples["every habit"] = withHabits
 	for _, ending := range conversation.Endings {
 		examples[string(ending)] = conversation.Conversation{
 			Question: text{"Hi"}, Turns: []conversation.Turn{{Answer: text{"Hello"}}}, Ending: ending,
@@ -42,6 +47,7 @@ var conversations = rapid.Custom(func(t *rapid.T) conversation.Conversation {
 		Turns:    rapid.SliceOfN(conversationTurns, 0, 2).Draw(t, "turns"),
 		Ending:   rapid.SampledFrom(conversation.Endings).Draw(t, "ending"),
 		Question: textsOf(1).Draw(t, "question"),
+		Server:   rapid.Make[conversation.Server]().Draw(t, "server"),
 	}
 })
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { arranged, connect, known, prefixes, whole } from "./client.mjs";
+import { digest } from "./digest.mjs";
 import { fold, unique } from "./folds.mjs";
 import { generate, generateLegal } from "./generate.mjs";
 import { corpus, own, recordedRuns, threads, withIds } from "./runs.mjs";
@@ -9,6 +10,14 @@ import { corpus, own, recordedRuns, threads, withIds } from "./runs.mjs";
 function repeatsAnId(messages) {
   const ids = messages.flatMap(({ id }) => id ?? []);
   return new Set(ids).size < ids.length;
+}
+
+const hasSnapshot = (events) => events.some(({ type }) => type === "MESSAGES_SNAPSHOT");
+
+// comparable sorts the messages after a snapshot. The client merges a snapshot into its own order, while a transcript has that
+// of the snapshot. joins.test.mjs checks that joined clients get this order.
+function comparable({ messages, state }, events) {
+  return { messages: hasSnapshot(events) ? messages.toSorted((a, b) => digest(a).localeCompare(digest(b))) : messages, state };
 }
 
 // Below, the client gets the same events as our folds, with unique ids.
@@ -23,7 +32,8 @@ async function comparePrefixes(runs) {
         assert.ok(!repeatsAnId(messages), `${run.name}: an id stands twice after event ${n}`);
         break;
       }
-      assert.deepEqual({ messages: known(messages), state }, JSON.parse(row), `${run.name}: after event ${n}, ${JSON.stringify(run.events[n])}`);
+      const [got, want] = [{ messages: known(messages), state }, JSON.parse(row)].map((one) => comparable(one, run.events.slice(0, n + 1)));
+      assert.deepEqual(got, want, `${run.name}: after event ${n}, ${JSON.stringify(run.events[n])}`);
       compared++;
     }
   }
@@ -31,9 +41,9 @@ async function comparePrefixes(runs) {
 }
 
 // sameEnd checks that a client that joined late has the same result as a client that was there from the start.
-async function sameEnd(got, want, name) {
-  assert.deepEqual(got.state, want.state, name);
-  assert.deepEqual(await arranged(got.messages), await arranged(want.messages), name);
+async function sameEnd(got, want, events, name) {
+  const end = async ({ messages, state }) => comparable({ messages: await arranged(messages), state }, events);
+  assert.deepEqual(await end(got), await end(want), name);
 }
 
 // comparePreludes joins each valid run before each of its events, and continues with the remaining events.
@@ -53,7 +63,7 @@ async function comparePreludes(runs) {
       if (rest.some((e) => e.type === "RUN_STARTED") || /RUN_(FINISHED|ERROR)/.test(run.events[n].type)) continue;
       const { row, error } = await whole([...prelude, ...rest], { verify: true });
       assert.equal(error, null, `${run.name}: joined after event ${n}`);
-      await sameEnd(JSON.parse(row), JSON.parse(all.row), `${run.name}: joined after event ${n}`);
+      await sameEnd(JSON.parse(row), JSON.parse(all.row), run.events, `${run.name}: joined after event ${n}`);
       joined++;
     }
   }
@@ -85,13 +95,13 @@ async function compareThreads(list, every) {
       const rest = [...prelude, ...events.slice(n + 1)];
       const { row, error } = await whole(rest, { verify: true });
       assert.equal(error, null, `${name}: joined after event ${n}`);
-      await sameEnd(JSON.parse(row), want, `${name}: joined after event ${n}`);
+      await sameEnd(JSON.parse(row), want, events, `${name}: joined after event ${n}`);
       joined++;
       const s = ends.filter((end) => end <= n + 1).length - 1;
       if (s < 0) continue;
       const again = await whole([...toSeeds[s].preludes[n], ...events.slice(n + 1)], { verify: true, seed: seeds[s] });
       assert.equal(again.error, null, `${name}: holding event ${ends[s]}, joined after event ${n}`);
-      await sameEnd(JSON.parse(again.row), want, `${name}: holding event ${ends[s]}, joined after event ${n}`);
+      await sameEnd(JSON.parse(again.row), want, events, `${name}: holding event ${ends[s]}, joined after event ${n}`);
       joined++;
     }
   }
@@ -150,7 +160,7 @@ test("connectAgent at the end of a thread", async () => {
     if (all.error !== null) continue;
     const n = events.length - 2;
     const agent = await connect([...fold([{ ...thread, events }], "-preludes")[0].preludes[n], ...events.slice(n + 1)]);
-    await sameEnd(agent, JSON.parse(all.row), thread.name);
+    await sameEnd(agent, JSON.parse(all.row), events, thread.name);
     assert.equal(agent.isRunning, false, thread.name);
   }
 });

@@ -43,15 +43,12 @@ func join(events []json.RawMessage, most int, strict bool) joined {
 	for at := 0; at < len(events); at += step {
 		j.Clients = append(j.Clients, joinAt(events, at))
 	}
-	transcript := projection.New(projection.KindTranscript)
-	foldTo(transcript, events)
-	j.Messages = transcript.AppendJSON(nil)
+	j.Messages = transcriptOf(events).AppendJSON(nil)
 	return j
 }
 
 func joinAt(events []json.RawMessage, at int) (sent []json.RawMessage) {
-	transcript, state := projection.New(projection.KindTranscript), projection.New(projection.KindState)
-	foldTo(transcript, events[:at])
+	transcript, state := transcriptOf(events[:at]), projection.New(projection.KindState)
 	foldTo(state, events[:at])
 	var prelude [][]byte
 	if at > 0 {
@@ -62,15 +59,22 @@ func joinAt(events []json.RawMessage, at int) (sent []json.RawMessage) {
 		sent = appendAll(sent, client.Tell(e))
 	}
 	for i := at; i < len(events); i++ {
-		if !projection.Withdraws(events[i]) {
+		switch {
+		case projection.Withdraws(events[i]):
+			sent = appendAll(sent, client.Withdrawal(events[i], transcriptOf(events[:i+1])))
+		case projection.IsSnapshot(events[i]):
+			sent = appendAll(sent, client.Snapshot(events[i], transcriptOf(events[:i])))
+		default:
 			sent = appendAll(sent, client.Event(events[i]))
-			continue
 		}
-		after := projection.New(projection.KindTranscript)
-		foldTo(after, events[:i+1])
-		sent = appendAll(sent, client.Withdrawal(events[i], after))
 	}
 	return sent
+}
+
+func transcriptOf(events []json.RawMessage) projection.Fold {
+	transcript := projection.New(projection.KindTranscript)
+	foldTo(transcript, events)
+	return transcript
 }
 
 func foldTo(f projection.Fold, events []json.RawMessage) {

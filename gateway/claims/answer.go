@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/internal/hostread"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/rawjson"
 	"github.com/runlog/runlog/projection"
@@ -142,12 +143,13 @@ func (api *API) addBeginning(ctx context.Context, r *claimedRun, most int, wante
 		if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.IsObject() {
 			input = []byte(given.Raw)
 		}
-		branch, release, err := api.Runs.BranchTranscript(ctx, first, 1)
+		roster := api.State.Runs.Roster()
+		branch, release, err := hostread.Branch(ctx, api.Runs, first, 1, hostread.Kind(roster, &firstHead))
 		if err != nil {
 			return nil, err
 		}
 		defer release()
-		short := wanted.summary.Of(branch, api.State.Runs.Roster().HadConversations(firstHead.StartedAt))
+		short := wanted.summary.Of(branch, roster.HadConversations(firstHead.StartedAt))
 		if size := short.Transcript.Size(); size-len(input) <= wanted.messageBytes && short.NextSummary(wanted.summary.Limits) == nil {
 			messages = projection.AppendHistory(make([]byte, 0, size), short.Transcript)
 			runIDs = runIDsOf(&branch)

@@ -8,9 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/internal/hostread"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
-	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -51,9 +51,9 @@ type Node interface {
 
 // Reader is the part of a node's own state that has the beginnings of runs.
 type Reader interface {
+	hostread.Branches
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
-	BranchTranscript(ctx context.Context, id event.RunID, at event.Offset) (branch projection.ThreadFold, release func(), err error)
 	EarlierSteps(ctx context.Context, id event.RunID) (event.EarlierSteps, error)
 }
 

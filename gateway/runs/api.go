@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/internal/hostread"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
@@ -35,6 +36,7 @@ type API struct {
 // Reader is the part of a node's own state that has runs and their projections.
 type Reader interface {
 	RetryPlanner
+	hostread.Branches
 	// Clock estimates the log's clock at this moment.
 	Clock() event.Clock
 	// Run returns the run as it is now.
@@ -54,10 +56,6 @@ type Reader interface {
 	// number of the run's events that it used. The earlier runs of the scope come first.
 	// The caller owns the fold.
 	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (f projection.Fold, offset event.Offset, err error)
-	// FoldBranch is Fold with event.ScopeBranch. It also returns the runs of the branch.
-	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
-	// BranchTranscript is FoldBranch for a transcript that the caller does not change. The caller calls release when it has read it.
-	BranchTranscript(ctx context.Context, id event.RunID, at event.Offset) (branch projection.ThreadFold, release func(), err error)
 	// Roster returns the level that all members support.
 	Roster() *event.Roster
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/attachment"
+	"github.com/runlog/runlog/gateway/internal/hostread"
 	"github.com/runlog/runlog/gateway/internal/summary"
 	"github.com/runlog/runlog/gateway/known"
 	"github.com/runlog/runlog/gateway/request"
@@ -143,13 +144,17 @@ func (api *API) project(kind projection.Kind, head func([]byte, *event.Run) []by
 			c.Writer.WriteHeader(http.StatusNotModified)
 			return nil
 		}
+		folded := kind
+		if kind == projection.KindTranscript && part.scope == event.ScopeBranch && (at != nil || part.summary.At != "") {
+			folded = hostread.Kind(api.Reader.Roster(), &run) // hosts read a branch up to an offset
+		}
 		var b []byte
 		free, err := api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
 			offset, err := part.summary.End(ctx, api.Reader, id, offset)
 			if err != nil {
 				return nil, err
 			}
-			branch, release, err := api.fold(ctx, id, kind, offset, part.scope)
+			branch, release, err := api.fold(ctx, id, folded, offset, part.scope)
 			if err != nil {
 				return nil, err
 			}
@@ -202,8 +207,8 @@ func (api *API) fold(ctx context.Context, id event.RunID, kind projection.Kind, 
 	case scope != event.ScopeBranch:
 		out.Folds = make([]projection.Fold, 1)
 		out.Folds[0], _, err = api.Reader.Fold(ctx, id, kind, &at, scope)
-	case kind == projection.KindTranscript:
-		return api.Reader.BranchTranscript(ctx, id, at)
+	case kind == projection.KindTranscript, kind == projection.KindLevel15Transcript:
+		return hostread.Branch(ctx, api.Reader, id, at, kind)
 	default:
 		out, err = api.Reader.FoldBranch(ctx, id, kind, &at)
 	}
@@ -271,7 +276,7 @@ func (api *API) foldAt(c *gin.Context, id event.RunID, at *event.Offset) (event.
 
 // foldVersion is part of every projection's ETag. Change it when the same events give another result, so that
 // clients do not keep the old one.
-const foldVersion = "3"
+const foldVersion = "4"
 
 // projectionETag contains the run's start, because another run can get its id after a restore or when the id is forgotten.
 func (api *API) projectionETag(run *event.Run, kind projection.Kind, offset event.Offset, part extract) string {

@@ -123,9 +123,12 @@ func (t *tail) sendJoined(ctx context.Context, records []event.Record) error {
 	defer flow.FreeChunk(buf)
 	for _, r := range records {
 		var err error
-		if projection.Withdraws(r.Raw) {
-			err = t.sendWithdrawal(ctx, buf, r)
-		} else {
+		switch {
+		case projection.Withdraws(r.Raw):
+			err = t.sendWithTranscript(ctx, buf, r, r.Offset+1, t.client.Withdrawal)
+		case projection.IsSnapshot(r.Raw):
+			err = t.sendWithTranscript(ctx, buf, r, r.Offset, t.client.Snapshot)
+		default:
 			err = t.addJoined(buf, r, t.client.Event(r.Raw))
 		}
 		if err != nil {
@@ -154,17 +157,16 @@ func (t *tail) addJoined(buf *[]byte, r event.Record, events [][]byte) error {
 	return nil
 }
 
-// sendWithdrawal writes buf, and then a record that withdraws a message or call, with the snapshot that removes it. The
-// transcript is computed again, because it would take much memory to keep one for each client.
-func (t *tail) sendWithdrawal(ctx context.Context, buf *[]byte, r event.Record) error {
+// sendWithTranscript writes buf, and then the events into which convert turns a record. convert gets the transcript up to an
+// offset. It is computed again, because it would take much memory to keep one for each client.
+func (t *tail) sendWithTranscript(ctx context.Context, buf *[]byte, r event.Record, upTo event.Offset, convert func([]byte, projection.Fold) [][]byte) error {
 	var events [][]byte
 	free, err := t.api.Folds.Answer(ctx, func(ctx context.Context) ([]byte, error) {
-		after := r.Offset + 1
-		transcript, _, err := t.api.Reader.Fold(ctx, t.sel.run, projection.KindTranscript, &after, t.scope)
+		transcript, _, err := t.api.Reader.Fold(ctx, t.sel.run, projection.KindTranscript, &upTo, t.scope)
 		if err != nil {
 			return nil, err
 		}
-		events = t.client.Withdrawal(r.Raw, transcript)
+		events = convert(r.Raw, transcript)
 		var largest []byte
 		for _, raw := range events {
 			if len(raw) > len(largest) {

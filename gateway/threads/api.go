@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/internal/hostread"
 	"github.com/runlog/runlog/gateway/known"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replica"
@@ -84,14 +85,12 @@ type Reader interface {
 
 // Records reads the events of a run; see [tail.Reader].
 type Records interface {
+	hostread.Branches
 	Runs(ctx context.Context, q event.RunQuery) (runs []event.Run, next string, err error)
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	StepRecords(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.StepRecordPage, error)
 	Records(ctx context.Context, id event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	Fold(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset, scope event.Scope) (projection.Fold, event.Offset, error)
-	// BranchTranscript returns the branch that ends at an offset of a run. The caller must not change it, and calls release
-	// when it has read it.
-	BranchTranscript(ctx context.Context, id event.RunID, at event.Offset) (branch projection.ThreadFold, release func(), err error)
 }
 
 // Routes registers the handlers of this package.

@@ -1,12 +1,14 @@
 package threads
 
 import (
+	"context"
 	"errors"
 	"strconv"
 
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/internal/hostread"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/projection"
 	"github.com/runlog/runlog/projection/export"
@@ -34,17 +36,10 @@ func (api *API) getEnvelope(c *gin.Context) error {
 	}
 	cursors := api.cursorsFor(c)
 	return api.answerThread(c, r.id, sel, func(t *threadRead) ([]byte, error) {
-		transcript, err := api.history().exportedAt(c.Request.Context(), t, sel.Head, at)
+		packing := projection.Packing{MaxChars: chars, Format: format, ForHost: at != nil}
+		transcript, err := api.transcriptToPack(c.Request.Context(), t, sel.Head, at, &packing)
 		if err != nil {
 			return nil, err
-		}
-		packing := projection.Packing{MaxChars: chars, Format: format, ForHost: at != nil}
-		if at != nil { // each host of the head must get the same answer
-			head, err := api.Runs.RunHead(c.Request.Context(), sel.Head)
-			if err != nil {
-				return nil, err
-			}
-			packing.OlderRun = !api.Threads.Roster().HadLifetimes(head.StartedAt)
 		}
 		env, err := packing.Envelope(transcript)
 		switch {
@@ -61,6 +56,22 @@ func (api *API) getEnvelope(c *gin.Context) error {
 		}
 		return append(b, '}'), nil
 	})
+}
+
+// transcriptToPack returns the messages for an envelope. With at, it is the branch that ends at this offset of head. Each host of
+// head must get the same envelope, so packing then gets the rules of that run.
+func (api *API) transcriptToPack(ctx context.Context, t *threadRead, head event.RunID, at *event.Offset, packing *projection.Packing) (projection.Fold, error) {
+	if at == nil {
+		return api.history().exported(ctx, t, head)
+	}
+	run, err := api.Runs.RunHead(ctx, head)
+	if err != nil {
+		return nil, err
+	}
+	roster := api.Threads.Roster()
+	packing.OlderRun = !roster.HadLifetimes(run.StartedAt)
+	branch, _, err := api.Runs.Fold(ctx, head, hostread.Kind(roster, &run), at, event.ScopeBranch)
+	return branch, err
 }
 
 // appendRehydration appends the answer without its closing brace.

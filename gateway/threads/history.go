@@ -89,15 +89,6 @@ func (r history) exported(ctx context.Context, t *threadRead, head event.RunID) 
 	return branch, err
 }
 
-// exportedAt is exported if at is nil. Otherwise it returns the branch that ends at this offset of head, as the host of head gets it.
-func (r history) exportedAt(ctx context.Context, t *threadRead, head event.RunID, at *event.Offset) (projection.Fold, error) {
-	if at == nil {
-		return r.exported(ctx, t, head)
-	}
-	branch, _, err := r.runs.Fold(ctx, head, projection.KindTranscript, at, event.ScopeBranch)
-	return branch, err
-}
-
 // movedOn reports whether the cause of an error may be that a run was deleted between two reads.
 func movedOn(err error) bool {
 	return errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrThreadPurged) ||

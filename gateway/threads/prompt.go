@@ -16,6 +16,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/attachment"
+	"github.com/runlog/runlog/gateway/internal/hostread"
 	"github.com/runlog/runlog/gateway/internal/summary"
 	"github.com/runlog/runlog/gateway/known"
 	"github.com/runlog/runlog/gateway/request"
@@ -154,13 +155,14 @@ type promptRead struct {
 	bytes      int                    // of the transcript
 	older      map[string]bool        // see [projection.ShortConversation]
 	lastAnswer string                 // the same
+	kind       projection.Kind        // of the transcript
 	packing    projection.Packing
 	later      projection.Fold // see [projection.ForPrompt]
 }
 
 func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, err error) {
 	resultsHead := cmp.Or(q.resultsHead, q.head)
-	packing := projection.Packing{MaxChars: q.maxChars, Format: projection.EnvelopeFormat(q.format)}
+	read := &promptRead{packing: projection.Packing{MaxChars: q.maxChars, Format: projection.EnvelopeFormat(q.format)}}
 	for _, id := range slices.Compact([]event.RunID{q.head, resultsHead}) {
 		switch run, err := runs.RunHead(ctx, id); {
 		case errors.Is(err, event.ErrRunDeleted), err == nil && run.ThreadID != q.thread:
@@ -172,13 +174,13 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, er
 		case id == q.head && q.at > run.Tail:
 			return nil, &event.OffsetOutOfRange{Offset: q.at, Tail: run.Tail}
 		case id == q.head:
-			packing.OlderRun = !q.roster().HadLifetimes(run.StartedAt)
-			packing.Weighed = q.roster().HadConversations(run.StartedAt)
+			read.packing.OlderRun = !q.roster().HadLifetimes(run.StartedAt)
+			read.packing.Weighed = q.roster().HadConversations(run.StartedAt)
+			read.kind = hostread.Kind(q.roster(), &run)
 		}
 	}
-	read := &promptRead{packing: packing}
 	if q.resultsAt != nil && (resultsHead != q.head || !hasOnlySteps(ctx, runs, q.head, q.at, *q.resultsAt)) {
-		if read.later, _, err = runs.Fold(ctx, resultsHead, projection.KindTranscript, q.resultsAt, event.ScopeBranch); err != nil {
+		if read.later, _, err = runs.Fold(ctx, resultsHead, read.kind, q.resultsAt, event.ScopeBranch); err != nil {
 			return nil, err
 		}
 	}
@@ -187,7 +189,7 @@ func (q *promptQuery) read(ctx context.Context, runs Records) (_ *promptRead, er
 
 // selectMessages completes read. Other readers of the thread wait for it, so it does not search for the answers itself.
 func (q *promptQuery) selectMessages(ctx context.Context, runs Records, read *promptRead, answers []export.Answer) error {
-	branch, release, err := runs.BranchTranscript(ctx, q.head, q.at)
+	branch, release, err := hostread.Branch(ctx, runs, q.head, q.at, read.kind)
 	if err != nil {
 		return err
 	}

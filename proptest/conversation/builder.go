@@ -10,6 +10,9 @@ type object = map[string]any
 
 // builder collects the events of a run, and beside them what readers must get.
 type builder struct {
+	server   Server
+	question object
+
 	events   []string
 	messages []object
 	tools    []object

@@ -34,6 +34,10 @@ func (b *builder) stepsOf(parent object, id string, call Call) []func() {
 		func() { b.send("TOOL_CALL_END", object{"toolCallId": id}) },
 		func() {
 			result := b.expectResult(entry, "completed", call.Result)
+			if b.server.MessageSnapshots && b.server.NoResultEvents {
+				delete(entry, "resultMessageId") // the next snapshot decides it
+				return
+			}
 			b.send("TOOL_CALL_RESULT", object{"toolCallId": id, "messageId": result["id"], "content": result["content"]})
 		})
 }

@@ -5,6 +5,7 @@ type Conversation struct {
 	Question Text
 	Turns    []Turn
 	Ending   Ending
+	Server   Server
 }
 
 // Turn is one answer of a model with its effects. Each part is optional.
@@ -39,10 +40,17 @@ type Run struct {
 // Run returns the conversation's events and its expected projections.
 func (c Conversation) Run() Run {
 	question := object{"id": "question", "role": "user", "content": c.Question.whole()}
-	b := &builder{messages: []object{question}, tools: []object{}, state: object{}}
-	b.send("RUN_STARTED", object{"input": object{"messages": []object{question}}})
+	b := &builder{server: c.Server, question: question, messages: []object{}, tools: []object{}, state: object{}}
+	if c.Server.NoInput {
+		b.send("RUN_STARTED", object{})
+	} else {
+		b.messages = append(b.messages, question)
+		b.send("RUN_STARTED", object{"input": object{"messages": b.messages}})
+	}
 	for i, turn := range c.Turns {
-		b.turn(i, turn)
+		if b.turn(i, turn); c.Server.MessageSnapshots {
+			b.snapshotMessages(i)
+		}
 	}
 	terminal := b.end(c.Ending)
 	return Run{b.events, encode(b.messages), encode(b.tools), encode(b.state), encode(terminal)}

@@ -1,10 +1,12 @@
-// This program reads a JSON list of runs, and prints their checkpoints by kind. A test builds it with earlier commits.
+// This program reads a JSON list of runs, and prints their checkpoints by kind. With the argument "json", it prints
+// the projections instead. Tests build it with earlier commits.
 package main
 
 import (
 	"encoding/json"
 	"log"
 	"os"
+	"slices"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/projection"
@@ -25,6 +27,9 @@ func main() {
 			data, err := fold.MarshalBinary()
 			if err != nil {
 				log.Fatal(err)
+			}
+			if slices.Contains(os.Args, "json") {
+				data = fold.AppendJSON(nil)
 			}
 			checkpoints[kind] = append(checkpoints[kind], data)
 		}

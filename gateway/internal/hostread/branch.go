@@ -1,0 +1,38 @@
+package hostread
+
+import (
+	"context"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/projection"
+)
+
+// Branches is the part of a node's own state that computes branches.
+type Branches interface {
+	// BranchTranscript returns the branch that ends at an offset of a run. The caller must not change it, and calls release
+	// when it has read it.
+	BranchTranscript(ctx context.Context, id event.RunID, at event.Offset) (branch projection.ThreadFold, release func(), err error)
+	// FoldBranch computes a projection of that branch. The caller owns it.
+	FoldBranch(ctx context.Context, id event.RunID, kind projection.Kind, at *event.Offset) (projection.ThreadFold, error)
+}
+
+// Kind returns the kind of transcript that the hosts of a run get. A run from before [event.LevelSnapshotOrder] keeps its order
+// while a host or a retry can continue it.
+func Kind(roster *event.Roster, run *event.Run) projection.Kind {
+	isOver := run.Status == event.StatusCompleted || run.Status == event.StatusCancelled
+	if isOver || roster.HadSnapshotOrder(run.StartedAt) {
+		return projection.KindTranscript
+	}
+	return projection.KindLevel15Transcript
+}
+
+// Branch is [Branches.BranchTranscript] for a result of [Kind].
+func Branch(ctx context.Context, branches Branches, id event.RunID, at event.Offset, kind projection.Kind) (branch projection.ThreadFold, release func(), err error) {
+	branch, release, err = branches.BranchTranscript(ctx, id, at)
+	if err != nil || kind == projection.KindTranscript || !projection.HasSnapshot(branch.Folds[0]) {
+		return branch, release, err
+	}
+	release()
+	branch, err = branches.FoldBranch(ctx, id, kind, &at)
+	return branch, func() {}, err
+}

@@ -1,0 +1,123 @@
+package projection
+
+import (
+	"slices"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// A snapshot repeats earlier turns, and their calls can have the id of a call that the current run has streamed. The conversation
+// may lack those turns, so counting the uses of an id is not enough. The result of an earlier turn must not go to the new call.
+
+// turnNames is what [naming] knows about the turn of the current run.
+type turnNames struct {
+	userMessage string          // the unique id of the user's message that begins the turn, or "" until a list has it
+	streamed    map[string]int  // how many calls the run's events have begun, by the producer's id
+	completed   map[uint64]bool // the run's calls, hashed, whose results are in its newest snapshot
+}
+
+// noteInput takes the user's message of the turn from the first input that has one.
+func (n *naming) noteInput(list []listed) {
+	for _, m := range slices.Backward(list) {
+		if m.role == roleUser && n.turn.userMessage == "" {
+			n.turn.userMessage = m.name
+		}
+	}
+}
+
+// beginningOfTurn returns the index of the user's message that begins the current run's turn in a snapshot, or 0. If the run has
+// not named that message, it is the last one up to the first message that the run has streamed.
+func (n *naming) beginningOfTurn(list []listed) int {
+	at := slices.IndexFunc(list, func(m listed) bool { return m.name == n.turn.userMessage && m.role == roleUser })
+	if at >= 0 {
+		return at
+	}
+	at = 0
+	for i, m := range list {
+		if m.role == roleUser {
+			at, n.turn.userMessage = i, m.name
+		}
+		if m.streamed {
+			break
+		}
+	}
+	return at
+}
+
+// turnCalls counts the calls with one id in a snapshot.
+type turnCalls struct {
+	earlier int // before the current run's turn
+	own     int // in that turn, except in the messages that are older than the run
+}
+
+// separateTurns prepares the lineups of a snapshot, so that only calls of the current run's turn refer to calls that the run has
+// streamed. It returns the index at which that turn begins.
+func (n *naming) separateTurns(list []listed, l lineups) int {
+	beginning := n.beginningOfTurn(list)
+	counts := make(map[string]turnCalls)
+	for i, m := range list {
+		for _, c := range m.calls {
+			id := string(keyBytes(c))
+			if n.turn.streamed[id] == 0 {
+				continue
+			}
+			count := counts[id]
+			if i < beginning {
+				count.earlier++
+			} else if !m.older {
+				count.own++
+			}
+			counts[id] = count
+		}
+	}
+	for _, id := range sortedKeys(counts) {
+		at, streamed := l[idKey{callIDs, id}], n.turn.streamed[id]
+		uses := len(n.callUses(id))
+		unknown := counts[id].earlier - (uses - streamed)
+		if n.waiting(id) != nil {
+			at.lacks = max(0, streamed-counts[id].own)
+		} else { // no result can be misread, so a call keeps its id if a user's message only follows it
+			unknown = min(unknown, at.places-uses)
+		}
+		for range unknown {
+			n.addEarlierCall(id)
+		}
+	}
+	return beginning
+}
+
+// callUses returns the unique ids of the calls with a producer's id that is in use, the oldest first.
+func (n *naming) callUses(id string) []string {
+	if uses := n.again[idKey{callIDs, id}]; len(uses) > 0 {
+		return uses
+	}
+	return []string{id}
+}
+
+// addEarlierCall adds a call that is older than all known calls with its id.
+func (n *naming) addEarlierCall(id string) {
+	uses := slices.Clone(n.callUses(id))
+	name, _ := n.unique(callIDs, id, len(uses)+1)
+	n.again[idKey{callIDs, id}] = slices.Insert(uses, 0, name)
+}
+
+// callOfEarlierTurn returns the unique id of the call for a result of an earlier turn, if the snapshot lacks that call.
+func (n *naming) callOfEarlierTurn(id string) string {
+	streamed := n.turn.streamed[id]
+	if streamed == 0 || n.waiting(id) == nil {
+		return n.call(id)
+	}
+	if len(n.callUses(id)) <= streamed {
+		n.addEarlierCall(id)
+	}
+	uses := n.callUses(id)
+	return uses[max(0, len(uses)-streamed-1)]
+}
+
+// closesCompleted reports whether an event with unique ids says that a call was interrupted, although a snapshot has its result.
+// The cluster writes such an event when it ends the run, because its rules read no snapshots.
+func (n *naming) closesCompleted(f *fields) bool {
+	return f.typ == event.TypeToolCallResult && len(n.turn.completed) > 0 && n.turn.completed[hashID(callIDs, string(f.key(fToolCallID)))] &&
+		string(scan.Member(f.get(fMetadata), "interrupted")) == "true"
+}

@@ -1,0 +1,42 @@
+package projection
+
+// HasSnapshot reports whether a transcript has processed a MESSAGES_SNAPSHOT. Only then can [KindTranscript] and
+// [KindLevel15Transcript] differ.
+func HasSnapshot(transcript Fold) bool { return transcript.(*transcriptFold).hasSnapshot }
+
+// inClientOrder returns the conversation after a snapshot for [KindLevel15Transcript], as the published client merges it.
+// Existing messages keep their order, and new ones follow.
+func (t *transcriptFold) inClientOrder(snapshot []*message, has *omissions) []*message {
+	last := make(map[string]*message, len(snapshot)) // the last message with each id
+	quoted := make(map[string]bool)                  // ids that an envelope repeats: these messages still exist
+	for _, m := range snapshot {
+		if m.envelope() {
+			quoted[keyOf(m.id)] = true
+		} else {
+			last[keyOf(m.id)] = m
+		}
+	}
+	msgs := make([]*message, 0, max(t.conv.len, len(snapshot)))
+	present := make(map[string]bool, len(msgs))
+	for e := t.conv.head; e != nil; e = e.next {
+		key := keyOf(e.msg.id)
+		m := last[key]
+		switch {
+		case m != nil:
+			m.shared = present[key]
+			m.inheritUntrusted(e.msg)
+		case quoted[key], has.keeps(e.msg):
+			m = e.msg
+		default:
+			continue
+		}
+		present[key] = true
+		msgs = append(msgs, m)
+	}
+	for _, m := range snapshot {
+		if !present[keyOf(m.id)] && !m.envelope() {
+			msgs = append(msgs, m)
+		}
+	}
+	return msgs
+}

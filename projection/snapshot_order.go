@@ -1,0 +1,161 @@
+package projection
+
+import (
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// inSnapshotOrder returns the conversation after a snapshot: its messages in its order, and between them the existing messages
+// that stay although it lacks them.
+//
+// The published client appends the messages that are new to it. That suits a frontend, which has the user's message before the
+// run begins. But a log can first see that message in the snapshot, after the reply.
+func (t *transcriptFold) inSnapshotOrder(snapshot []*message, has *omissions) []*message {
+	var listed []*message
+	positions := make(map[string]int, len(snapshot))
+	for _, m := range snapshot {
+		key := keyOf(m.id)
+		_, repeated := positions[key]
+		switch e := t.conv.byID[key]; {
+		case m.envelope() && (e == nil || repeated):
+			continue
+		case m.envelope(): // it stands for the message that it repeats
+			m = e.msg
+		case e != nil:
+			m.inheritUntrusted(e.msg)
+		}
+		positions[key] = len(listed)
+		listed = append(listed, m)
+	}
+	existing := t.conv.list()
+	stays := func(m *message) bool {
+		_, isListed := positions[keyOf(m.id)]
+		return !isListed && has.keeps(m)
+	}
+	if !slices.ContainsFunc(existing, stays) {
+		return listed
+	}
+	merge := snapshotMerge{names: &t.names, listed: listed, stays: stays}
+	merge.match(existing, positions)
+	return merge.insertUnlisted(existing)
+}
+
+// snapshotMerge puts the unlisted messages that stay, such as reasoning, between the messages of a snapshot.
+type snapshotMerge struct {
+	names  *naming
+	listed []*message
+	stays  func(*message) bool
+
+	positions map[*message]int // of the existing messages that the snapshot has
+	turns     []int            // for each position: where the newest turn begins, of the new messages from there on
+}
+
+// match finds the existing messages in the snapshot: by their ids, or else by what they say. Some servers create new ids for
+// each snapshot. Equal messages are matched from the end, because the log can lack the beginning of the conversation.
+func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
+	s.positions = make(map[*message]int, len(existing))
+	isOld := make([]bool, len(s.listed))
+	for _, m := range existing {
+		if at, ok := byID[keyOf(m.id)]; ok {
+			s.positions[m], isOld[at] = at, true
+		}
+	}
+	byContent := make(map[contentKey][]int)
+	for at, m := range s.listed {
+		if !isOld[at] {
+			key := m.contentKey()
+			byContent[key] = append(byContent[key], at)
+		}
+	}
+	for _, m := range slices.Backward(existing) {
+		if _, found := s.positions[m]; found || s.stays(m) {
+			continue
+		}
+		key := m.contentKey()
+		if equal := byContent[key]; len(equal) > 0 {
+			at := equal[len(equal)-1]
+			s.positions[m], isOld[at], byContent[key] = at, true, equal[:len(equal)-1]
+		}
+	}
+	s.findTurns(isOld)
+}
+
+// findTurns notes, for each position, the position after the last user's message among the new messages that begin there.
+// Without such a message, it is the position itself.
+func (s *snapshotMerge) findTurns(isOld []bool) {
+	s.turns = make([]int, len(s.listed)+1)
+	s.turns[len(s.listed)] = len(s.listed)
+	for at, m := range slices.Backward(s.listed) {
+		if s.turns[at] = at; !isOld[at] && (m.role == roleUser || s.turns[at+1] > at+1) {
+			s.turns[at] = s.turns[at+1]
+		}
+	}
+}
+
+// insertUnlisted returns all messages. An unlisted message stays before its next neighbour. If that is gone or belongs to a later
+// run, it stays after its previous neighbour. If it has begun its run, it also follows the user's message of that run.
+func (s *snapshotMerge) insertUnlisted(existing []*message) []*message {
+	before := make([][]*message, len(s.listed)+1) // the unlisted messages before each position
+	var previous, next *message                   // the previous neighbour is the nearest one that the snapshot has
+	var unlisted []*message                       // between the two
+	insert := func() {
+		for _, m := range unlisted {
+			at := s.positionBetween(previous, m, next)
+			before[at] = append(before[at], m)
+		}
+		unlisted = unlisted[:0]
+	}
+	for _, next = range existing {
+		if s.stays(next) {
+			unlisted = append(unlisted, next)
+			continue
+		}
+		insert()
+		if _, found := s.positions[next]; found {
+			previous = next
+		}
+	}
+	next = nil
+	insert()
+
+	all := make([]*message, 0, len(s.listed)+len(existing))
+	for at, m := range s.listed {
+		all = append(append(all, before[at]...), m)
+	}
+	return append(all, before[len(s.listed)]...)
+}
+
+// positionBetween returns the position in the snapshot before which m belongs. Both neighbours can be nil.
+func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
+	if at, found := s.positions[next]; found && s.runOf(next) <= s.runOf(m) {
+		return at
+	}
+	at := 0
+	if previous != nil {
+		at = s.positions[previous] + 1
+	}
+	if beginsRun := previous == nil || s.runOf(previous) < s.runOf(m); beginsRun && s.runOf(m) == s.names.run {
+		return s.turns[at]
+	}
+	return at
+}
+
+func (s *snapshotMerge) runOf(m *message) uint64 { return s.names.runOf(keyOf(m.id)) }
+
+// contentKey is the same for a message and its copy with a new id.
+type contentKey struct {
+	role role
+	call string // the first call of the message, or the call of a result
+	text uint64 // a hash, only for a message without a call
+}
+
+func (m *message) contentKey() contentKey {
+	switch {
+	case len(m.calls) > 0:
+		return contentKey{role: m.role, call: keyOf(m.calls[0].id)}
+	case m.role == roleTool:
+		return contentKey{role: m.role, call: keyOf(m.toolCallID)}
+	}
+	return contentKey{role: m.role, text: xxhash.Sum64String(m.plain())}
+}
