@@ -19,7 +19,8 @@ import (
 )
 
 // Each pack has a catalog of the search index beside it. The state does not refer to it, and a restore does not need it. It
-// has the words of the pack's runs, so it is deleted whenever the pack's tables are.
+// has the words of the pack's runs, so it is deleted whenever the pack's tables are. Only the catalog's key has a version. So
+// the tables are written again with each missing catalog, and an upgrade corrects both.
 
 // indexLevel is the level from which the leader writes catalogs. An older leader would not delete them.
 const indexLevel = event.LevelRetries
@@ -166,7 +167,7 @@ func (n *node) writesIndexes() bool { return n.State.Roster().Level >= indexLeve
 // errPackUnread says that the bucket answers, but does not give one pack.
 var errPackUnread = errors.New("the pack cannot be read")
 
-// indexPack writes the catalog of a pack, unless it has an intact one.
+// indexPack writes the tables and then the catalog of a pack, unless it has an intact catalog.
 func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
 	return s.writing.do(ctx, func() error {
 		pack, err := s.State.Pack(id)
@@ -176,7 +177,7 @@ func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
 		if cat, err := s.reader.readIndex(ctx, id); cat != nil || err != nil {
 			return err
 		}
-		catalog, err := s.buildIndex(ctx, pack)
+		catalog, rows, err := s.buildIndex(ctx, pack)
 		switch {
 		case errors.Is(err, event.ErrArchiveDamaged):
 			s.noteDamaged(id)
@@ -189,6 +190,9 @@ func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
 		if err := s.mayWrite(ctx); err != nil {
 			return err
 		}
+		if err := s.writeTables(ctx, pack, rows, nil); err != nil {
+			return err
+		}
 		return s.putIndex(ctx, id, catalog)
 	})
 }
@@ -196,21 +200,21 @@ func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
 func newCatalog() *index.Builder { return index.NewBuilder(func() error { return nil }) }
 
 // buildIndex reads the runs of a committed pack. If one of them is deleted later, the pack is rewritten.
-func (s packIndexer) buildIndex(ctx context.Context, pack *fsm.Pack) (*index.Builder, error) {
+func (s packIndexer) buildIndex(ctx context.Context, pack *fsm.Pack) (*index.Builder, *packRows, error) {
 	runs, err := s.State.PackRuns(ctx, pack.ID)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	catalog, w := newCatalog(), s.State.NewPackWriter(io.Discard)
-	w.Fold(s.MaxFoldBytes, nil)
+	rows := s.collectRows(w)
 	w.Index(catalog)
 	ctx = s.withPackIfSmall(ctx, pack)
 	for _, run := range runs {
 		if err := w.Add(ctx, run.SID); err != nil && !errors.Is(err, event.ErrRunDeleted) {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	return catalog, nil
+	return catalog, rows, nil
 }
 
 // putDraftedIndex writes the catalog of a pack that was just committed. If that fails, or a run has changed since the draft,

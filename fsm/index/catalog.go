@@ -41,8 +41,9 @@ const (
 )
 
 // Version names the format, and the rules by which runs become rows and words. Raise its number if the canonical form of
-// text, the texts of a run or its tally change. Nodes then build their catalogs again.
-const Version = "2-" + norm.Version
+// text, the texts of a run, its tally or its rows in the archive's tables change. Nodes then build their catalogs again, and
+// the leader also writes the tables again.
+const Version = "3-" + norm.Version
 
 // MaxRows is the largest number of rows in a catalog.
 const MaxRows = 2048

@@ -33,8 +33,9 @@ type rebuild struct {
 	useArchive bool                     // also those that only the archive has
 	stripped   map[stored.StreamID]bool // runs whose words are dropped
 
-	full    bool                    // the last new slot has no catalog, and has runs that were not looked at
-	threads map[event.ThreadID]bool // whose sums are behind the new rows
+	full bool // the last new slot has no catalog, and has runs that were not looked at
+	// threads are those whose sums are behind the new rows. With true, the sum can have the outdated summary of a pointer.
+	threads map[event.ThreadID]bool
 }
 
 func (x *Indexer) newRebuild(p *pace) *rebuild {
@@ -198,11 +199,11 @@ func (r *rebuild) add(ctx context.Context, b *index.Builder, head *stored.Run) e
 	default:
 		err = r.addFromEvents(ctx, b, run)
 	}
-	if err == nil && head.Ordinal >= summedFrom {
+	if err == nil && (head.Ordinal >= summedFrom || pointer != nil) {
 		if r.threads == nil {
 			r.threads = make(map[event.ThreadID]bool)
 		}
-		r.threads[head.Thread] = true
+		r.threads[head.Thread] = r.threads[head.Thread] || pointer != nil
 	}
 	return err
 }

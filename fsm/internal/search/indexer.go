@@ -113,8 +113,8 @@ func (x *Indexer) sumThreads(ctx context.Context, r *rebuild) error {
 	if len(r.threads) == 0 {
 		return nil
 	}
-	for thread := range r.threads {
-		if _, err := r.threadSummary(ctx, thread); err != nil {
+	for thread, again := range r.threads {
+		if _, err := r.sumThread(ctx, thread, again); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/projection"
 )
 
@@ -31,13 +32,21 @@ func (f *Finder) ThreadSummary(ctx context.Context, id event.ThreadID) (event.Su
 }
 
 // threadSummary continues the sum of a thread with its later runs.
-func (sc *scan) threadSummary(ctx context.Context, id event.ThreadID) (sum projection.ThreadSummary, err error) {
+func (sc *scan) threadSummary(ctx context.Context, id event.ThreadID) (projection.ThreadSummary, error) {
+	return sc.sumThread(ctx, id, false)
+}
+
+// sumThread is threadSummary. With again, it begins with the thread's first run.
+func (sc *scan) sumThread(ctx context.Context, id event.ThreadID, again bool) (sum projection.ThreadSummary, err error) {
 	f := sc.finder
 	head, err := threadHead(f.state, id)
 	if err != nil {
 		return sum, err
 	}
 	ended, err := f.sums.get(id, &head)
+	if again {
+		ended = stored.ThreadSum{Deleted: head.Losses()}
+	}
 	if sum = ended.Summary; err != nil || ended.Runs == head.Live {
 		return sum, err
 	}
@@ -74,17 +83,18 @@ func (sc *scan) withRun(ctx context.Context, sum projection.ThreadSummary, r rea
 	return sum.With(run), sc.pace.step(ctx)
 }
 
-// summaryOf returns the summary of a run from its pointer, its row or its events. Without titles, it may lack them.
+// summaryOf returns the summary of a run from its row, its pointer or its events. The row comes first, because an older version
+// can have computed the pointer's. Without titles, the summary may lack them.
 func (sc *scan) summaryOf(ctx context.Context, s *state.RunRead, titles bool) (*projection.RunSummary, error) {
-	if summary, err := archivedSummary(s); summary != nil || err != nil {
-		return summary, err
-	}
 	if r := sc.found(read.ListedRun{Run: s.Run}); r.cat != nil {
 		if detail, err := r.cat.Detail(r.row); err == nil {
 			if summary, err := projection.DecodeRunSummary(detail.Summary); err == nil {
 				return summary, nil
 			}
 		}
+	}
+	if summary, err := archivedSummary(s); summary != nil || err != nil {
+		return summary, err
 	}
 	tally, err := sc.finder.tallies.tally(ctx, s, sc.pace, titles)
 	if err != nil {

@@ -11,12 +11,12 @@ import (
 // mayBeArchived reports whether it is worth looking for the run's pointer.
 func mayBeArchived(s *state.RunRead) bool { return s.ArchiveAccess.State != nil && s.Run.Ended() }
 
-// archivedSummary returns the summary in a run's pointer, or nil if the run is not archived.
+// archivedSummary returns the summary in a run's pointer, or nil if this node has the run's events.
 func archivedSummary(s *state.RunRead) (*projection.RunSummary, error) {
 	if !mayBeArchived(s) {
 		return nil, nil
 	}
-	pointer, err := stored.GetPointer(s.Txn, s.SID)
+	pointer, err := stored.PointerWithoutCopy(s.Txn, s.SID)
 	if pointer == nil {
 		return nil, err
 	}
