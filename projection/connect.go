@@ -15,16 +15,16 @@ func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, kno
 	t := transcript.(*transcriptFold)
 	var first []byte
 	if t.misplaces(known) {
-		first = t.dropMessages()
+		first = t.conv.clearingSnapshot()
 	}
 	return prelude(run, thread, t, state, first)
 }
 
-// dropMessages returns a snapshot after which the client has only one message, with the id of the transcript's first one.
-func (t *transcriptFold) dropMessages() []byte {
-	m := &message{id: t.conv.head.msg.id, role: roleReasoning, kind: contentText}
+// clearingSnapshot returns a snapshot after which the client has only one message, with the id of the conversation's first one.
+func (c *conversation) clearingSnapshot() []byte {
+	m := &message{id: c.head.msg.id, role: roleReasoning, kind: contentText}
 	b := append(m.appendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":[`)), ']')
-	if t.hasActivity() { // otherwise the client's own activities stay
+	if c.hasActivity() { // otherwise the client's own activities stay
 		b = append(b, `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":null}}`...)
 	}
 	return append(b, '}')
@@ -50,8 +50,8 @@ func (t *transcriptFold) misplaces(known []string) bool {
 	return false
 }
 
-func (t *transcriptFold) hasActivity() bool {
-	for e := t.conv.head; e != nil; e = e.next {
+func (c *conversation) hasActivity() bool {
+	for e := c.head; e != nil; e = e.next {
 		if e.msg.role == roleActivity {
 			return true
 		}

@@ -26,17 +26,17 @@ func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	t.Apply(event.Record{Raw: raw})
 	raw = j.names.Event(raw)
 	var f fields
-	if !t.reorders(held) || !f.parse(raw) {
+	if !reorders(t, held) || !f.parse(raw) {
 		return j.Tell(raw)
 	}
 	others := without(f.raw, "messages")
 	ordered := t.AppendJSON(appendName(others[:len(others)-1], "messages"))
-	return append(j.Tell(t.dropMessages()), j.Tell(append(ordered, '}'))...)
+	return append(j.Tell(t.conv.clearingSnapshot()), j.Tell(append(ordered, '}'))...)
 }
 
 // reorders reports whether a client that holds these messages would show the transcript in another order. This is the case unless
 // the held messages that the transcript still has are its first ones.
-func (t *transcriptFold) reorders(held []*message) bool {
+func reorders(t *transcriptFold, held []*message) bool {
 	shown := t.shown()
 	for _, m := range held {
 		if t.conv.byID[keyOf(m.id)] == nil {

@@ -11,11 +11,12 @@ func (t *transcriptFold) messagesSnapshot(f *fields) {
 	if !ok {
 		return
 	}
-	merge := t.inSnapshotOrder
-	if t.names.level15 {
-		merge = t.inClientOrder
+	var msgs []*message
+	if has := omissionsOf(snapshot, f.get(fMetadata)); t.names.level15 {
+		msgs = t.conv.inClientOrder(snapshot, has)
+	} else {
+		msgs = t.conv.inSnapshotOrder(snapshot, has, &t.names)
 	}
-	msgs := merge(snapshot, omissionsOf(snapshot, f.get(fMetadata)))
 	t.conv.rebuild(keepResults(msgs))
 	t.conv.renameRepeats()
 	t.bytes, t.hasSnapshot = 0, true

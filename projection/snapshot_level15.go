@@ -6,7 +6,7 @@ func HasSnapshot(transcript Fold) bool { return transcript.(*transcriptFold).has
 
 // inClientOrder returns the conversation after a snapshot for [KindLevel15Transcript], as the published client merges it.
 // Existing messages keep their order, and new ones follow.
-func (t *transcriptFold) inClientOrder(snapshot []*message, has *omissions) []*message {
+func (c *conversation) inClientOrder(snapshot []*message, has *omissions) []*message {
 	last := make(map[string]*message, len(snapshot)) // the last message with each id
 	quoted := make(map[string]bool)                  // ids that an envelope repeats: these messages still exist
 	for _, m := range snapshot {
@@ -16,9 +16,9 @@ func (t *transcriptFold) inClientOrder(snapshot []*message, has *omissions) []*m
 			last[keyOf(m.id)] = m
 		}
 	}
-	msgs := make([]*message, 0, max(t.conv.len, len(snapshot)))
+	msgs := make([]*message, 0, max(c.len, len(snapshot)))
 	present := make(map[string]bool, len(msgs))
-	for e := t.conv.head; e != nil; e = e.next {
+	for e := c.head; e != nil; e = e.next {
 		key := keyOf(e.msg.id)
 		m := last[key]
 		switch {

@@ -11,13 +11,13 @@ import (
 //
 // The published client appends the messages that are new to it. That suits a frontend, which has the user's message before the
 // run begins. But a log can first see that message in the snapshot, after the reply.
-func (t *transcriptFold) inSnapshotOrder(snapshot []*message, has *omissions) []*message {
+func (c *conversation) inSnapshotOrder(snapshot []*message, has *omissions, names *naming) []*message {
 	var listed []*message
 	positions := make(map[string]int, len(snapshot))
 	for _, m := range snapshot {
 		key := keyOf(m.id)
 		_, repeated := positions[key]
-		switch e := t.conv.byID[key]; {
+		switch e := c.byID[key]; {
 		case m.envelope() && (e == nil || repeated):
 			continue
 		case m.envelope(): // it stands for the message that it repeats
@@ -28,7 +28,7 @@ func (t *transcriptFold) inSnapshotOrder(snapshot []*message, has *omissions) []
 		positions[key] = len(listed)
 		listed = append(listed, m)
 	}
-	existing := t.conv.list()
+	existing := c.list()
 	stays := func(m *message) bool {
 		_, isListed := positions[keyOf(m.id)]
 		return !isListed && has.keeps(m)
@@ -36,7 +36,7 @@ func (t *transcriptFold) inSnapshotOrder(snapshot []*message, has *omissions) []
 	if !slices.ContainsFunc(existing, stays) {
 		return listed
 	}
-	merge := snapshotMerge{names: &t.names, listed: listed, stays: stays}
+	merge := snapshotMerge{names: names, listed: listed, stays: stays}
 	merge.match(existing, positions)
 	return merge.insertUnlisted(existing)
 }
