@@ -109,7 +109,7 @@ func TestCreateRunBadInput(t *testing.T) {
 		body, name string
 		headers    []string
 	}{
-		{body: "hello"}, {body: "[]"}, {body: "null"}, {body: `"x"`}, {body: `{"runId":"a"`}, {body: "{}{}"}, {body: "{\"runId\":\"\xff\"}"},
+		{body: "hello"}, {body: "[]"}, {body: "null{}"}, {body: `"x"`}, {body: `{"runId":"a"`}, {body: "{}{}"}, {body: "{\"runId\":\"\xff\"}"},
 		{`{"runId":7}`, "runId", nil}, {`{"runId":""}`, "runId", nil}, {`{"runId":"a\nb"}`, "runId", nil}, {`{"runId":"a\u0000"}`, "runId", nil}, {`{"runId":".."}`, "runId", nil},
 		{`{"runId":"` + strings.Repeat("x", 257) + `"}`, "runId", nil},
 		{`{"runId":"a\ud83d"}`, "runId", nil}, {`{"threadId":"\ude80"}`, "threadId", nil}, {`{"holder":"\ud83d\ud83d"}`, "holder", nil}, {`{"parentRunId":"\ud83dx"}`, "parentRunId", nil},

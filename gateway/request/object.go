@@ -68,7 +68,11 @@ func ParseObject(b []byte) (*Object, error) {
 }
 
 // ParseBody is [ParseObject] for the whole body of a request. It also reports the names that the route does not know.
+// null is an empty body, because some generated clients send it for an absent one.
 func ParseBody(c *gin.Context, b []byte) (*Object, error) {
+	if string(bytes.TrimSpace(b)) == "null" {
+		b = nil
+	}
 	o, err := ParseObject(b)
 	if err != nil {
 		return nil, err

@@ -143,7 +143,11 @@ func readConnect(c *gin.Context) (*connectInput, error) {
 var errNotObject = errors.New("not an object")
 
 func (in *connectInput) read(dec *json.Decoder) error {
-	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
+	t, err := dec.Token()
+	if err == nil && t == nil && !dec.More() {
+		return nil // null is an empty body, as in request.ParseBody
+	}
+	if err != nil || t != json.Delim('{') {
 		return errors.Join(err, errNotObject)
 	}
 	for dec.More() {
@@ -171,7 +175,7 @@ func (in *connectInput) read(dec *json.Decoder) error {
 			return err
 		}
 	}
-	_, err := dec.Token()
+	_, err = dec.Token()
 	return err
 }
 
