@@ -2650,12 +2650,15 @@ components:
     RunId: {name: runId, in: path, required: true, schema: {$ref: "#/components/schemas/Id"}}
     At: {name: at, in: query, description: Only the events before this offset., schema: {$ref: "#/components/schemas/Number"}}
     Labels:
-      name: metadata.NAME
+      name: metadata
       in: query
       description: >-
-        Only runs whose metadata has the field NAME with this value. In the list of threads, the thread's own metadata counts. Numbers and
-        booleans match by their JSON text. Up to 16 such parameters must all match. A name has at most 128 bytes, and a value 256.
-      schema: {type: string}
+        Only runs whose metadata has a field with a value, such as user=ana. The first = ends the name. The parameter
+        metadata.user=ana means the same. In the list of threads, the thread's own metadata counts. Numbers and booleans match by their
+        JSON text. Repeat the parameter for up to 16 fields, which must all match. A name has at most 128 bytes, and a value 256.
+      style: form
+      explode: true
+      schema: {type: array, maxItems: 16, items: {type: string, pattern: "^[^=]+="}}
     MinToken: {name: minToken, in: query, description: The response includes at least the write that returned this Runlog-Token., schema: {type: string}}
     MinOffset: {name: minOffset, in: query, description: The response includes at least this many of the run's events., schema: {$ref: "#/components/schemas/Number"}}
     Consistency: {name: consistency, in: query, schema: {type: string, enum: [local, linearizable], default: local}}
@@ -2908,9 +2911,13 @@ components:
       additionalProperties: true
       properties: {type: {type: string, minLength: 1}}
     Events: {type: array, minItems: 1, maxItems: 1000, items: {$ref: "#/components/schemas/Event"}}
-    Batch:
+    # The name of a oneOf must sort after the names of its objects. Otherwise the default Java client of openapi-generator
+    # drops their additional properties: see docs/internals/workarounds.md.
+    EventBatch:
       description: The events of one append.
       oneOf: [{$ref: "#/components/schemas/Event"}, {$ref: "#/components/schemas/Events"}]
+    # Programs in Go and TypeScript use this name with their generated clients.
+    Batch: {$ref: "#/components/schemas/EventBatch"}
     Step:
       type: object
       required: [name, label, status, startedAt, offset, attempts]

@@ -22,8 +22,8 @@ func TestFiltersAreApplied(t *testing.T) {
 	h.must(200, "PATCH", "/v1/threads/bob:t", `{"metadata":{"user":"bob"}}`)
 	h.must(201, "PUT", "/v1/schedules/bob:s", `{"cron":"@daily"}`)
 	h.must(201, "PUT", "/v1/stream/bob:s", "")
-	keeps := map[string]string{"prefix": "bob:", "threadId": "bob:t", "agent": "bob", "metadata.NAME": "bob", "tool": "bob:tool", "until": "9000000000000", "q": "hello"}
-	drops := map[string]string{"status": "cancelled", "since": "9000000000000", "until": "1", "lease": "held", "wait": "host", "minDurationMs": "9000000"}
+	keeps := map[string]string{"prefix": "bob:", "threadId": "bob:t", "agent": "bob", "metadata": "user=bob", "tool": "bob:tool", "until": "9000000000000", "q": "hello"}
+	drops := map[string]string{"status": "cancelled", "since": "9000000000000", "until": "1", "lease": "held", "wait": "host", "minDurationMs": "9000000", "metadata": "user=ana"}
 	for _, r := range h.gw.routes() {
 		if !strings.HasPrefix(r.path, "/v1/") {
 			continue // only the API has filters. The q of /docs searches the manual
@@ -38,7 +38,7 @@ func TestFiltersAreApplied(t *testing.T) {
 				query.Set("since", "1")
 			}
 			for name, value := range values {
-				query.Set(strings.Replace(name, "NAME", "user", 1), value)
+				query.Set(name, value)
 			}
 			return strings.Contains(string(h.must(200, "GET", route[len("GET "):]+"?"+query.Encode(), "").body), "bob:")
 		}
@@ -105,7 +105,7 @@ func TestOtherFiltersAreRefused(t *testing.T) {
 	h := start(t)
 	doc, param := loadOpenAPI(t), regexp.MustCompile(`[:*](\w+)`)
 	filters := slices.Concat(appliedFilters("GET", "/v1/runs"), appliedFilters("GET", "/v1/search"), []string{
-		"metadata[user]", "Metadata.user", "metadata", "metadata_user", "meta.user", "status[]", "statuses", "thread_id", "threadID", "thread", "threadIds",
+		"metadata[user]", "Metadata.user", "metadata.user", "metadata_user", "meta.user", "status[]", "statuses", "thread_id", "threadID", "thread", "threadIds",
 		"agentName", "filter[agent]", "filter.agent", "tenant", "userId", "runId", "type",
 	})
 	for _, r := range h.gw.routes() {
@@ -118,6 +118,9 @@ func TestOtherFiltersAreRefused(t *testing.T) {
 			if p.Value.In == "query" {
 				described = append(described, p.Value.Name)
 			}
+		}
+		if slices.Contains(described, "metadata") {
+			described = append(described, "metadata.user")
 		}
 		if strings.Contains(r.path, ":runId") {
 			described = append(described, "threadId")

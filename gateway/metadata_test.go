@@ -30,3 +30,33 @@ func TestMetadataOfThreads(t *testing.T) {
 	h.ask("c", "t", "")
 	h.has(h.get("/v1/threads/t"), "metadata", "")
 }
+
+func TestMetadataFilterAsPairs(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.labelled("a", `{"user":7,"rule":"x=1, y&z","note":""}`)
+	h.labelled("b", `{"user":7}`)
+	h.labelled("c", `{"user":8}`)
+	h.has(h.get("/v1/runs?metadata=user=7", strictly...), "runs.#.runId", `["b","a"]`)
+	for _, filter := range []string{"metadata=user%3D7&metadata=rule%3Dx%3D1%2C+y%26z", "metadata.user=7&metadata=note="} {
+		h.has(h.get("/v1/runs?"+filter), "runs.#.runId", `["a"]`)
+		h.has(h.get("/v1/threads?"+filter), "threads.#.threadId", `["a"]`)
+		h.has(h.get("/v1/search?q=hi&"+filter), "hits.#.runId", `["a"]`)
+		h.has(h.get("/v1/stats?since=0&"+filter), "runs.running", "1")
+	}
+	tooMany := "metadata.user=7"
+	for name := 'a'; name < 'a'+16; name++ {
+		tooMany += "&metadata=" + string(name) + "=1"
+	}
+	for filter, reason := range map[string]string{
+		"metadata=user":                          "a name and a value",
+		"metadata=":                              "a name and a value",
+		"metadata==7":                            "a name and a value",
+		"metadata=user=7&metadata=user=8":        "more than once",
+		"metadata=user=7&metadata.user=8":        "more than once",
+		"metadata=a=" + strings.Repeat("x", 257): "at most 256 bytes",
+		tooMany:                                  "at most 16 filters",
+	} {
+		h.mentions(h.problem(400, "bad_request", "GET", "/v1/runs?"+filter, ""), reason)
+	}
+}

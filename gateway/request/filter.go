@@ -14,7 +14,7 @@ import (
 )
 
 // LabelFilter stands for all parameters of the form metadata.NAME.
-const LabelFilter = names.Label
+const LabelFilter = names.Label + ".NAME"
 
 // filterWords are the names of the filters of all routes, and names that programs try in their place. They are in lower case,
 // and have no "_" and no "-".
@@ -60,7 +60,7 @@ func RefuseFilters(c *gin.Context, applied []string) error {
 	for _, name := range slices.Sorted(maps.Keys(q.values)) {
 		switch {
 		case !isFilter(name), slices.Contains(applied, name), namesObject(c, name, q.values[name]):
-		case strings.HasPrefix(name, "metadata.") && slices.Contains(applied, LabelFilter):
+		case strings.HasPrefix(name, names.Label+".") && slices.Contains(applied, names.Label):
 		case applied == nil:
 			return response.Invalid("query", name, "looks like a filter, and this route has none")
 		default:
@@ -94,22 +94,34 @@ func (q *Query) Prefix(name string) string {
 // maxLabels limits the filters for metadata in one request.
 const maxLabels = 16
 
-// Labels reads all parameters of the form metadata.NAME.
+// Labels reads the filters for metadata. They have two forms: metadata.user=ana, and metadata=user=ana for generated clients,
+// because OpenAPI has no way to describe the first one that their generators agree on.
 func (q *Query) Labels() event.Labels {
 	labels := make(map[string]string)
-	for _, parameter := range slices.Sorted(maps.Keys(q.values)) {
-		name, isLabel := strings.CutPrefix(parameter, "metadata.")
-		if !isLabel {
-			continue
-		}
-		switch labels[name] = q.Text(parameter); {
+	add := func(parameter, name, value string) {
+		_, repeated := labels[name]
+		switch labels[name] = value; {
+		case repeated:
+			q.Fail(parameter, "names a field more than once")
 		case len(name) > event.MaxLabelNameBytes:
-			q.Fail("metadata", fmt.Sprintf("filters find only names of at most %d bytes", event.MaxLabelNameBytes))
-		case len(labels[name]) > event.MaxLabelValueBytes:
+			q.Fail(names.Label, fmt.Sprintf("filters find only names of at most %d bytes", event.MaxLabelNameBytes))
+		case len(value) > event.MaxLabelValueBytes:
 			q.Fail(parameter, fmt.Sprintf("is too long: filters find only values of at most %d bytes", event.MaxLabelValueBytes))
 		case len(labels) > maxLabels:
-			q.Fail("metadata", fmt.Sprintf("can have at most %d filters", maxLabels))
+			q.Fail(names.Label, fmt.Sprintf("can have at most %d filters", maxLabels))
 		}
+	}
+	for _, parameter := range slices.Sorted(maps.Keys(q.values)) {
+		if name, isLabel := strings.CutPrefix(parameter, names.Label+"."); isLabel {
+			add(parameter, name, q.Text(parameter))
+		}
+	}
+	for _, pair := range q.values[names.Label] {
+		name, value, isPair := strings.Cut(pair, "=")
+		if !isPair || name == "" {
+			q.Fail(names.Label, "must be a name and a value, as in metadata=user=ana")
+		}
+		add(names.Label, name, value)
 	}
 	return event.NewLabels(labels)
 }

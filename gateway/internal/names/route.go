@@ -22,8 +22,8 @@ type Route struct {
 	Producer string
 }
 
-// Label stands for all parameters of the form metadata.NAME.
-const Label = "metadata.NAME"
+// Label is the filter for metadata, as in metadata=user=ana. It also stands for the other form, metadata.user=ana.
+const Label = "metadata"
 
 // LastEventIDs are the parameters with which EventSource polyfills send the last event id. They use them if
 // they cannot set headers, or to avoid a preflight request.
@@ -36,7 +36,7 @@ func (r *Route) hasParameter(method, name string) bool {
 		return method == http.MethodGet || method == http.MethodHead
 	case name == "clientLevel": // stands for a header
 		return true
-	case strings.HasPrefix(name, "metadata."):
+	case strings.HasPrefix(name, Label+"."):
 		return slices.Contains(r.Query, Label)
 	}
 	return slices.Contains(r.Query, name) || r.Resumes && slices.Contains(LastEventIDs, name)
