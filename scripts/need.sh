@@ -4,7 +4,8 @@
 #
 #   scripts/need.sh node chromium micromamba
 #
-# Two names are not programs: `history` is the whole git history, and `namespaces` the right to create a network namespace.
+# Three names are not programs: `history` is the whole git history, `namespaces` the right to create a network namespace, and `jdk`
+# a JDK 17 or later.
 # For `uv`, a python3 with venv is enough, because python/environment can then install uv.
 set -euo pipefail
 
@@ -20,6 +21,7 @@ has() {
 	chromium) [ -x "${CHROMIUM:-/usr/bin/chromium}" ] ;;
 	node) node -e 'process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)' ;;
 	history) releases ;;
+	jdk) javac --release 17 --version ;;
 	namespaces) [ "$UID" = 0 ] || unshare --net --map-root-user true ;;
 	uv) command -v uv || python3 -c 'import ensurepip, venv' ;;
 	*) command -v "$1" ;;
@@ -32,6 +34,8 @@ packages() {
 	chromium | curl | git | npm | python3) echo "$1" ;;
 	gcc) echo gcc libc6-dev ;;
 	ip) echo iproute2 ;;
+	jdk) echo default-jdk-headless ;;
+	mvn) echo maven ;;
 	node) echo nodejs ;;
 	ps) echo procps ;;
 	uv) echo python3-venv ;;

@@ -32,6 +32,14 @@ test("no schema makes a generator drop members or bits", () => {
   });
 });
 
+// docs/internals/workarounds.md has the reason. java/clients.js runs the real generator before a release.
+test("the name of a oneOf sorts after the names of its objects", () => {
+  const { schemas } = JSON.parse(description).components;
+  for (const [name, { oneOf = [] }] of Object.entries(schemas)) {
+    for (const member of oneOf.map(({ $ref }) => $ref.split("/").at(-1))) assert(!schemas[member].properties || member < name, `${name} drops fields of ${member}`);
+  }
+});
+
 test("the client of openapi-typescript", () => {
   run("node_modules/.bin/openapi-typescript generated/openapi.json -o generated/api.d.ts");
   run("node_modules/.bin/tsc");

@@ -30,6 +30,10 @@ func TestClient(t *testing.T) {
 	input := map[string]any{"messages": []Message{{Id: "u", Role: "user", Content: &question}}}
 	run := must(client.CreateRunWithResponse(ctx, nil, NewRun{Input: &input, Metadata: &map[string]any{"user": "ana"}})).JSON201
 	equal((*run.Metadata)["user"], "ana")
+	must(client.CreateRunWithResponse(ctx, nil, NewRun{Metadata: &map[string]any{"user": "bob"}}))
+	found := must(client.ListRunsWithResponse(ctx, &ListRunsParams{Metadata: &Labels{"user=ana"}})).JSON200.Runs
+	equal(len(found), 1)
+	equal(found[0].RunId, run.RunId)
 
 	events := Events{
 		{Type: "TEXT_MESSAGE_CHUNK", AdditionalProperties: map[string]any{"messageId": "m", "delta": "Hello"}},
