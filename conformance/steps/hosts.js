@@ -64,6 +64,9 @@ export function oldAnswerer(language) {
   return language === "Python" ? inPython(old, "answer.py") : inJavaScript(old, "answer.js", pathToFileURL(join(old, "js/index.js")).href);
 }
 
+/** strictHost returns the command of hosts/strict.py, with the Python package below a folder. @param {string} root @returns {Command} */
+export const strictHost = (root) => ({ ...inPython(root, "strict.py"), args: [join(repository, hosts, "strict.py")] });
+
 /** @param {string} root @param {string} main its package @param {string} binary */
 function buildGo(root, main, binary) {
   execFileSync("go", ["build", "-buildvcs=false", "-o", binary, main], { cwd: root, stdio: "inherit" });
