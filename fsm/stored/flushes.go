@@ -41,6 +41,9 @@ func (s *Store) loadFlushes(txn *badger.Txn) error {
 		}
 	}
 	s.openedAt = s.Flushes
-	s.threadIDs, err = s.readThreadIDsMark(txn)
+	if s.threadIDs, err = s.readMark(txn, threadIDsMark); err != nil {
+		return err
+	}
+	s.roots, err = s.readMark(txn, rootThreadsMark)
 	return err
 }

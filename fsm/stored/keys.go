@@ -57,6 +57,9 @@ const (
 	KeyUnmerged     = 'g' // g <sid>              → nothing: an ended run whose segments are still to be merged
 	KeyEnded        = 'E' // E <part> <time 8> <sid> → run id: ended runs in the order in which retention looks at them; E alone: how far the index was built
 	KeyThreadID     = 'W' // W <thread id>        → nothing: a thread that does not have the id of a run; W alone: how far the index was built
+	KeyRootActivity = 'b' // b <~time 8> <thread hash 16> → thread id: threads whose newest run has no caller, by last activity
+	keyRootID       = 'q' // q <thread id>        → nothing: the same threads
+	keyRootMark     = 'M' // M                    → how far the index of these two kinds was built
 	keyRunLabel     = 'x' // x <label hash 16> <sid> → nothing: a run with that label or agent; x alone: how far the index was built
 	keyThreadLabel  = 'y' // y <label hash 16> <thread hash 16> → thread id: a thread with that label
 	keyWaiting      = 'U' // U <time 8> <sid>     → nothing: an ended run that is in no pack; U alone: how far the index was built

@@ -122,7 +122,7 @@ func (s *Store) finishLargeFlush(log *slog.Logger) error {
 	})
 	if err == nil && mt.Index < l.Index {
 		log.Info("finishing a large flush that was interrupted", "keys", len(l.Pairs))
-		s.threadIDs = threadIDsProgress{} // an earlier version can have noted it, without the ids of its threads
+		s.threadIDs, s.roots = indexProgress{}, indexProgress{} // an earlier version can have noted it, without these indexes
 		err = s.writeParts(l, func() {})
 	}
 	if err != nil {

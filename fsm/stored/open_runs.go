@@ -20,6 +20,8 @@ type OpenRuns struct {
 	BySID    map[StreamID]*OpenRun
 	Order    []*OpenRun // of creation; those that have ended are taken out now and then
 	Recent   *list.List // of byThread, the latest activity first
+	// RecentRoots is Recent without the threads that have an open run with a caller.
+	RecentRoots *list.List
 
 	// These also have the ended children with pending questions.
 	Calls    LiveCalls
@@ -37,7 +39,12 @@ type OpenThread struct {
 	At     ActiveAt
 	Runs   []*OpenRun // in order of creation
 	recent *list.Element
+	root   *list.Element // in RecentRoots; nil: an open run has a caller
+	called int           // the number of such runs
 }
+
+// IsChild reports whether one of the thread's open runs has a caller.
+func (t *OpenThread) IsChild() bool { return t.called > 0 }
 
 // OpenRun is what listings ask of an open run.
 type OpenRun struct {
@@ -77,7 +84,7 @@ func (e *OpenRun) Caller() event.RunID {
 
 func newOpenRuns() OpenRuns {
 	return OpenRuns{
-		ByThread: make(map[event.ThreadID]*OpenThread), BySID: make(map[StreamID]*OpenRun), Recent: list.New(),
+		ByThread: make(map[event.ThreadID]*OpenThread), BySID: make(map[StreamID]*OpenRun), Recent: list.New(), RecentRoots: list.New(),
 		limits: make(limits), cancelled: make(map[*OpenRun]struct{}), called: make(map[event.RunID]map[*OpenRun]struct{}),
 		Calls:    LiveCalls{make(map[event.ThreadID]map[event.ThreadID]int), make(map[event.ThreadID][]StreamID)},
 		Timeouts: Timeouts{bySID: make(map[StreamID]*deadline)},
@@ -89,7 +96,7 @@ func (o *OpenRuns) Add(r *Run) {
 	t := o.ByThread[r.Thread]
 	if t == nil {
 		t = &OpenThread{ID: r.Thread, At: ActiveAt{Thread: FingerprintOf(r.Thread)}}
-		t.recent = o.Recent.PushFront(t)
+		t.recent, t.root = o.Recent.PushFront(t), o.RecentRoots.PushFront(t)
 		o.ByThread[r.Thread] = t
 	}
 	e := &OpenRun{SID: r.SID, ID: r.ID, Ordinal: r.Ordinal, Retry: r.RetryOf() != "", thread: t}
@@ -104,6 +111,22 @@ func (o *OpenRuns) active(t *OpenThread, at event.Time) {
 	if at > t.At.Time {
 		t.At.Time = at
 		o.Recent.MoveToFront(t.recent)
+		if t.root != nil {
+			o.RecentRoots.MoveToFront(t.root)
+		}
+	}
+}
+
+// countCalled changes the number of a thread's open runs with a caller. Only the end of a run lowers it, and that is the latest
+// activity of all threads.
+func (o *OpenRuns) countCalled(t *OpenThread, change int) {
+	o.Calls.count(t.ID, change)
+	switch t.called += change; {
+	case t.called == 0:
+		t.root = o.RecentRoots.PushFront(t)
+	case t.root != nil:
+		o.RecentRoots.Remove(t.root)
+		t.root = nil
 	}
 }
 
@@ -112,6 +135,9 @@ func (o *OpenRuns) sort() {
 	threads := slices.SortedFunc(maps.Values(o.ByThread), func(a, b *OpenThread) int { return a.At.Compare(b.At) })
 	for _, t := range threads {
 		o.Recent.MoveToBack(t.recent)
+		if t.root != nil {
+			o.RecentRoots.MoveToBack(t.root)
+		}
 	}
 }
 
@@ -131,7 +157,7 @@ func (o *OpenRuns) update(e *OpenRun, r *Run) {
 		o.limits.add(e)
 		o.Timeouts.note(r)
 		if caller := e.Caller(); caller != "" && !wasChild { // a run can get a caller, but never loses it
-			o.Calls.count(r.Thread, +1)
+			o.countCalled(e.thread, +1)
 			if o.called[caller] == nil {
 				o.called[caller] = make(map[*OpenRun]struct{})
 			}
@@ -157,7 +183,7 @@ func (o *OpenRuns) Remove(r *Run) {
 	delete(o.cancelled, e)
 	o.Timeouts.forget(r.SID)
 	if caller := e.Caller(); caller != "" {
-		o.Calls.count(r.Thread, -1)
+		o.countCalled(e.thread, -1)
 		if delete(o.called[caller], e); len(o.called[caller]) == 0 {
 			delete(o.called, caller)
 		}
@@ -170,6 +196,7 @@ func (o *OpenRuns) Remove(r *Run) {
 	if o.active(t, r.UpdatedAt); len(t.Runs) == 0 {
 		delete(o.ByThread, t.ID)
 		o.Recent.Remove(t.recent)
+		o.RecentRoots.Remove(t.root)
 	}
 	if e.Gone = true; len(o.Order) > 2*len(o.BySID)+64 {
 		o.Order = slices.DeleteFunc(o.Order, func(e *OpenRun) bool { return e.Gone })

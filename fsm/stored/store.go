@@ -20,8 +20,9 @@ type Store struct {
 	Flushes uint64 // the number of the last flush: see flushes.go; the flusher's alone
 
 	openedAt  uint64 // the number of the last flush when the store was opened
-	threadIDs threadIDsProgress
-	names     *namePages // of the index that LoadResident has built
+	threadIDs indexProgress
+	roots     indexProgress // of the index of root threads
+	names     *namePages    // of the index that LoadResident has built
 
 	// unfinished has the segments in the middle of which a read has ended. The next page begins there.
 	unfinished *memory.Cache[segmentName, segment]

@@ -8,7 +8,6 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/encoding"
 	"github.com/runlog/runlog/fsm/badgerdb"
 )
 
@@ -18,43 +17,9 @@ import (
 //
 // Each node builds its own index, and exports do not contain it. The index can contain threads that no longer exist, so
 // the caller must read the thread's head.
-//
-// Versions before this index write flushes without it, and a node can go back to them for a time. So each flush also
-// writes the mark of the index, with the number of the flush. If a later flush has no mark, the index is built again.
 
 // threadIDsMark is the key that says up to which thread the index is complete.
 var threadIDsMark = []byte{KeyThreadID}
-
-// threadIDsProgress says how much of the index exists. It belongs to the goroutine that writes.
-type threadIDsProgress struct {
-	whole bool
-	from  []byte // the head at which building continues
-}
-
-func (p *threadIDsProgress) encode(flush uint64) []byte {
-	e := Encoder{}
-	e.Flag(p.whole)
-	e.Uvarint(flush)
-	e.Text(string(p.from))
-	return e.B
-}
-
-// readThreadIDsMark reads the mark. If a flush was written without one, nothing of the index counts.
-func (s *Store) readThreadIDsMark(txn *badger.Txn) (p threadIDsProgress, err error) {
-	value, found, err := badgerdb.LookUp(txn, threadIDsMark)
-	if err != nil || !found {
-		return p, err
-	}
-	d := Decoder{encoding.Read(value)}
-	whole, flush, from := d.Flag(), d.Uvarint(), d.Bytes()
-	if err := d.done("mark of the index of threads"); err != nil {
-		return p, err
-	}
-	if flush >= s.openedAt {
-		p = threadIDsProgress{whole: whole, from: slices.Clone(from)}
-	}
-	return p, nil
-}
 
 // threadID enters a new thread into the index, or removes a thread without runs.
 func (w *Writer) threadID(o *Overlay, id event.ThreadID, t *ThreadChange) {
@@ -76,7 +41,7 @@ func (s *Store) IndexThreads(most int) (did bool, err error) {
 	if s.threadIDs.whole {
 		return false, nil
 	}
-	var p threadIDsProgress
+	var p indexProgress
 	err = s.Update(func(txn *badger.Txn) error {
 		w, seen := Writer{To: txn}, 0
 		p = s.threadIDs
@@ -119,26 +84,31 @@ func (w *Writer) threadWithoutRun(txn *badger.Txn, id event.ThreadID) error {
 // run, or of threads that no longer exist. whole is false, without ids, if there are more than most, or if the index is
 // not complete.
 func (s *Store) ThreadIDs(txn *badger.Txn, prefix string, most int) (ids []event.ThreadID, whole bool, err error) {
-	p, err := s.readThreadIDsMark(txn)
+	p, err := s.readMark(txn, threadIDsMark)
 	if err != nil || !p.whole {
 		return nil, false, err
 	}
 	for _, kind := range []byte{KeyName, KeyThreadID} {
-		opt := badger.DefaultIteratorOptions
-		opt.Prefix, opt.PrefetchValues = append([]byte{kind}, prefix...), false
-		it := txn.NewIterator(opt)
-		for it.Rewind(); it.Valid() && len(ids) <= most; it.Next() {
-			if key := it.Item().Key(); len(key) > 1 {
-				ids = append(ids, event.ThreadID(key[1:]))
-			}
-		}
-		it.Close()
-		if len(ids) > most {
+		if ids = appendIDs(ids, txn, kind, prefix, most); len(ids) > most {
 			return nil, false, nil
 		}
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids), true, nil
+}
+
+// appendIDs appends the ids with a prefix from the keys of one kind, until there are more than most.
+func appendIDs(ids []event.ThreadID, txn *badger.Txn, kind byte, prefix string, most int) []event.ThreadID {
+	opt := badger.DefaultIteratorOptions
+	opt.Prefix, opt.PrefetchValues = append([]byte{kind}, prefix...), false
+	it := txn.NewIterator(opt)
+	defer it.Close()
+	for it.Rewind(); it.Valid() && len(ids) <= most; it.Next() {
+		if key := it.Item().Key(); len(key) > 1 {
+			ids = append(ids, event.ThreadID(key[1:]))
+		}
+	}
+	return ids
 }
 
 // FindThread reads a thread's head, if Badger has it.

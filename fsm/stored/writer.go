@@ -16,6 +16,11 @@ import (
 func (s *Store) Write(o *Overlay, alive func()) error {
 	l := &LargeFlush{Index: o.Meta.Index, Pairs: make([]Pair, 0, o.Keys+1)}
 	w := Writer{To: l, Packer: s.Packer}
+	if len(o.Threads) > 0 && s.keepsRootThreads() { // first, because the meta must be the last pair
+		if err := s.View(func(txn *badger.Txn) error { return w.rootThreads(txn, o) }); err != nil {
+			return err
+		}
+	}
 	if w.Overlay(o); w.Err != nil {
 		return w.Err
 	}
@@ -63,6 +68,7 @@ func (s *Store) number(w *Writer) error {
 	n := s.Flushes + 1
 	w.Put(FlushKey(n), binary.BigEndian.AppendUint64(nil, n))
 	w.Put(threadIDsMark, s.threadIDs.encode(n))
+	w.Put(rootThreadsMark, s.roots.encode(n))
 	return w.Err
 }
 

@@ -7,3 +7,11 @@ func (c *Chores) IndexThreads() (bool, error) {
 	}
 	return c.Store.IndexThreads(indexedHeads)
 }
+
+// indexRootThreads continues to build the index of root threads, if it is not complete.
+func (c *Chores) indexRootThreads() (bool, error) {
+	if c.Flushed() == 0 {
+		return false, nil
+	}
+	return c.Store.IndexRootThreads(indexedHeads)
+}

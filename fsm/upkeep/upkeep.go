@@ -108,7 +108,7 @@ func (c *Chores) Work() (worked bool) {
 		c.until = time.Now().Add(share)
 		more := true
 		for more && time.Now().Before(c.until) {
-			more = c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.SweepForgotten, c.SweepChanges, c.IndexEnded, c.IndexThreads, c.IndexLabels, c.MergeEnded)
+			more = c.Step(c.SweepDoomed, c.SweepStream, c.SweepFolds, c.SweepForgotten, c.SweepChanges, c.IndexEnded, c.IndexThreads, c.indexRootThreads, c.IndexLabels, c.MergeEnded)
 		}
 		if !more {
 			c.idleAt = flushed

@@ -43,7 +43,7 @@ func filterThreads(ctx context.Context, s *state.State, f *event.ThreadFilter, l
 		return nil, "", err
 	}
 	for batch := limit; ; batch = min(4*batch, event.MaxRunLimit) {
-		l := threadLister{prefix: f.Prefix, limit: batch, after: after, among: among, byID: among != nil}
+		l := threadLister{prefix: f.Prefix, limit: batch, after: after, among: among, roots: f.NoChildren, byID: among != nil}
 		threads, more, err := l.read(ctx, s)
 		if err != nil {
 			return nil, "", err

@@ -52,6 +52,7 @@ type threadLister struct {
 	limit  int
 	after  *stored.ActiveAt        // nil: from the first thread
 	among  map[event.ThreadID]bool // only these threads; nil: all
+	roots  bool                    // the threads of children are not wanted. The page can still have some
 
 	// A list with a prefix first reads the threads in its order, because its own are often among the newest. When it has
 	// skipped too many, it looks up all threads with the prefix by their ids, and sorts them. So the cost does not depend
@@ -144,11 +145,15 @@ func inOrder(threads []listedThread) []listedThread {
 
 // stored returns the next threads in Badger, at most most.
 func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.View, most int) (threads []listedThread, err error) {
+	onlyRoots := false
+	if l.roots {
+		if onlyRoots, err = view.Store.HasRootThreads(view.Txn); err != nil {
+			return nil, err
+		}
+	}
 	skips := maxSkippedThreads
 	if l.byID {
-		if l.among != nil {
-			l.ids, l.known = slices.Collect(maps.Keys(l.among)), true
-		} else if l.ids, l.known, err = view.Store.ThreadIDs(view.Txn, l.prefix, maxNamedThreads); err != nil {
+		if err := l.findIDs(view, onlyRoots); err != nil {
 			return nil, err
 		}
 		if l.known {
@@ -157,11 +162,15 @@ func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.
 		}
 		skips = math.MaxInt
 	}
+	index, keyOf := byte(stored.KeyActivity), stored.ActivityKey
+	if onlyRoots {
+		index, keyOf = stored.KeyRootActivity, stored.RootActivityKey
+	}
 	var from []byte
 	if l.after != nil {
-		from = stored.ActivityKey(l.after.Time, l.after.Thread)
+		from = keyOf(l.after.Time, l.after.Thread)
 	}
-	err = badgerdb.ScanFrom(view.Txn, []byte{stored.KeyActivity}, from, func(key, id []byte) (bool, error) {
+	err = badgerdb.ScanFrom(view.Txn, []byte{index}, from, func(key, id []byte) (bool, error) {
 		at := stored.ActiveAt{Time: event.Time(^binary.BigEndian.Uint64(key[1:])), Thread: stored.Fingerprint(key[9:])}
 		if l.wants(at, event.ThreadID(id)) {
 			threads = append(threads, listedThread{at: at, id: event.ThreadID(id)})
@@ -174,6 +183,19 @@ func (l *threadLister) stored(ctx context.Context, s *state.State, view *stored.
 		return len(threads) < most, ctx.Err()
 	})
 	return threads, err
+}
+
+// findIDs sets the ids to look up.
+func (l *threadLister) findIDs(view *stored.View, onlyRoots bool) (err error) {
+	switch {
+	case l.among != nil:
+		l.ids, l.known = slices.Collect(maps.Keys(l.among)), true
+	case onlyRoots:
+		l.ids, l.known = stored.RootThreadIDs(view.Txn, l.prefix, maxNamedThreads)
+	default:
+		l.ids, l.known, err = view.Store.ThreadIDs(view.Txn, l.prefix, maxNamedThreads)
+	}
+	return err
 }
 
 // lookUp returns all threads in Badger that the list wants, in its order.
@@ -231,13 +253,18 @@ func (l *threadLister) resident(s *state.State) (threads []listedThread, err err
 	}
 	changed := make(map[event.ThreadID]bool)
 	for _, o := range s.Overlays() {
+		var children map[event.ThreadID]bool
+		if l.roots {
+			children = stored.ChildThreads(o)
+		}
 		for id, t := range o.Threads {
 			if !l.named(id) {
 				continue
 			}
-			at := stored.ActiveAt{Time: t.Activity, Thread: stored.FingerprintOf(id)}
-			if !changed[id] && t.Live > 0 && s.OpenRuns.ByThread[id] == nil && l.wants(at, id) {
-				threads = append(threads, listedThread{at: at, id: id, runs: t.Live})
+			if !changed[id] && !children[id] && t.Live > 0 && s.OpenRuns.ByThread[id] == nil {
+				if at := (stored.ActiveAt{Time: t.Activity, Thread: stored.FingerprintOf(id)}); l.wants(at, id) {
+					threads = append(threads, listedThread{at: at, id: id, runs: t.Live})
+				}
 			}
 			changed[id] = true
 		}
@@ -247,8 +274,11 @@ func (l *threadLister) resident(s *state.State) (threads []listedThread, err err
 
 // open returns the first threads with open runs.
 func (l *threadLister) open(s *state.State) (threads []listedThread, err error) {
-	skipped := 0
-	for e := s.OpenRuns.Recent.Front(); e != nil; e = e.Next() {
+	skipped, first := 0, s.OpenRuns.Recent.Front()
+	if l.roots {
+		first = s.OpenRuns.RecentRoots.Front()
+	}
+	for e := first; e != nil; e = e.Next() {
 		t := e.Value.(*stored.OpenThread)
 		if n := len(threads); n > l.limit && t.At.Time < threads[n-1].at.Time {
 			break // threads with the same time are in no order
@@ -268,7 +298,7 @@ func (l *threadLister) open(s *state.State) (threads []listedThread, err error) 
 // openNamed returns the threads with open runs: those in Badger by their ids, and those that have changed since.
 func (l *threadLister) openNamed(s *state.State) (threads []listedThread) {
 	add := func(id event.ThreadID) {
-		if t := s.OpenRuns.ByThread[id]; t != nil && l.wants(t.At, id) {
+		if t := s.OpenRuns.ByThread[id]; t != nil && !(l.roots && t.IsChild()) && l.wants(t.At, id) {
 			threads = append(threads, openThread(s, t))
 		}
 	}

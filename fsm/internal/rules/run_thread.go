@@ -24,8 +24,8 @@ func writableThread(tx *transaction, id event.ThreadID) (*stored.ThreadChange, e
 	if head.Live > 0 {
 		t.Was = head.Activity
 	}
-	o.Grow(4*len(id) + len(head.Metadata) + 256)
-	o.Keys += 3
+	o.Grow(6*len(id) + len(head.Metadata) + 384)
+	o.Keys += 6
 	o.Threads[id], o.Heads[stored.FingerprintOf(id)] = t, &t.ThreadHead
 	return t, nil
 }

@@ -23,7 +23,7 @@ var replicatedData = regexp.MustCompile(`\b(?:s|[sS]tate)\.((?:AccessKeys|Active
 // readingCalls are the calls on replicated fields that change no decision of Apply.
 var readingCalls = strings.Fields(`Agents.Load Agents.Load().Of Roster.Load Roster.Load().EraAt Subs.Find
 	OpenRuns.ByAgent OpenRuns.CleansUpAfterFailure OpenRuns.DeferredOn OpenRuns.InThread OpenRuns.Inbox OpenRuns.Queued OpenRuns.Recent.Front
-	OpenRuns.ShowConcurrency OpenRuns.ShowLimit OpenRuns.Timeouts.Due OpenRuns.Waits
+	OpenRuns.RecentRoots.Front OpenRuns.ShowConcurrency OpenRuns.ShowLimit OpenRuns.Timeouts.Due OpenRuns.Waits
 	Schedules.Due Schedules.Find Schedules.From Schedules.SetDue Schedules.TakeUnchecked`)
 
 // TestReadersChangeNothing looks only at the syntax. So it does not find a change through a variable that points into the state.

@@ -1,0 +1,165 @@
+package stored
+
+import (
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/fsm/badgerdb"
+)
+
+// The index of root threads has all threads but those whose newest run has a caller, by their activity and by their ids. So a
+// list without children does not read them. It names candidates: if a user has written into the thread of a child, the index
+// has that thread too.
+//
+// Each node builds its own index, and exports do not contain it. An older version can have left outdated entries. So building
+// first removes all entries, and flushes add none meanwhile.
+
+// rootThreadsMark is the key that says how much of the index exists.
+var rootThreadsMark = []byte{keyRootMark}
+
+// RootActivityKey is [ActivityKey] in the index of root threads.
+func RootActivityKey(t event.Time, thread Fingerprint) []byte {
+	key := ActivityKey(t, thread)
+	key[0] = KeyRootActivity
+	return key
+}
+
+func rootIDKey(id event.ThreadID) []byte { return append([]byte{keyRootID}, id...) }
+
+// ChildThreads returns the threads of an overlay whose newest run has a caller, if the overlay also has that run.
+func ChildThreads(o *Overlay) map[event.ThreadID]bool {
+	children := make(map[event.ThreadID]bool)
+	for _, r := range o.Runs {
+		if r == nil || r.Caller() == "" {
+			continue
+		}
+		if t := o.Threads[r.Thread]; t != nil && t.Next == r.Ordinal+1 {
+			children[r.Thread] = true
+		}
+	}
+	return children
+}
+
+// isStoredChild reports whether the newest run of a thread in Badger has a caller.
+func isStoredChild(txn *badger.Txn, t *ThreadHead) (bool, error) {
+	if !event.IsCallThread(t.ID) {
+		return false, nil
+	}
+	p, err := GetPlace(txn, Place{FingerprintOf(t.ID), t.Next - 1})
+	if err != nil || p.Gone() {
+		return false, err
+	}
+	r, err := HeadRun(txn, p.SID)
+	return r != nil && r.Caller() != "", err
+}
+
+// rootThreads writes what an overlay changes in the index. txn shows the state before the overlay.
+func (w *Writer) rootThreads(txn *badger.Txn, o *Overlay) error {
+	children := ChildThreads(o)
+	for id, t := range o.Threads {
+		fp := FingerprintOf(id)
+		was, is := t.Was != 0, t.Live > 0 && !children[id]
+		var err error
+		// To delete an entry that does not exist would leave a marker, which each list would have to pass.
+		if was && event.IsCallThread(id) {
+			_, was, err = badgerdb.LookUp(txn, rootIDKey(id))
+		}
+		if _, replaced := o.Places[Place{fp, t.Next - 1}]; is && !replaced && err == nil {
+			var isChild bool
+			isChild, err = isStoredChild(txn, &t.ThreadHead)
+			is = !isChild
+		}
+		if err != nil {
+			return err
+		}
+		if was && (!is || t.Was != t.Activity) {
+			w.del(RootActivityKey(t.Was, fp))
+		}
+		if is && (!was || t.Was != t.Activity) {
+			w.Put(RootActivityKey(t.Activity, fp), []byte(id))
+		}
+		switch {
+		case was && !is:
+			w.del(rootIDKey(id))
+		case is && !was:
+			w.Put(rootIDKey(id), nil)
+		}
+	}
+	return w.Err
+}
+
+// rootPhases has the kinds of keys that building reads, in its order. It removes those of the index, and enters the threads.
+var rootPhases = []byte{KeyRootActivity, keyRootID, keyThreadHead}
+
+// keepsRootThreads reports whether flushes write the index.
+func (s *Store) keepsRootThreads() bool {
+	return len(s.roots.from) > 0 && s.roots.from[0] == keyThreadHead
+}
+
+// IndexRootThreads continues to build the index, if it is not complete: for a new state, for one that an older version has
+// written, and after a restore. It reads at most most keys.
+func (s *Store) IndexRootThreads(most int) (did bool, err error) {
+	if s.roots.whole {
+		return false, nil
+	}
+	p := s.roots
+	if len(p.from) == 0 {
+		p.from = []byte{rootPhases[0]}
+	}
+	err = s.Update(func(txn *badger.Txn) error {
+		w, seen, kind := Writer{To: txn}, 0, p.from[0]
+		err := badgerdb.ScanFrom(txn, []byte{kind}, p.from, func(key, value []byte) (bool, error) {
+			p.from, seen = append(slices.Clone(key), 0), seen+1
+			return seen < most, w.buildRoot(txn, key, value)
+		})
+		if err != nil {
+			return err
+		}
+		if p.whole = seen < most && kind == keyThreadHead; seen < most && !p.whole {
+			p.from = []byte{rootPhases[slices.Index(rootPhases, kind)+1]}
+		}
+		w.Put(rootThreadsMark, p.encode(s.Flushes))
+		return w.Err
+	})
+	if err == nil {
+		s.roots = p
+	}
+	return true, err
+}
+
+// buildRoot does the work of building for one key.
+func (w *Writer) buildRoot(txn *badger.Txn, key, value []byte) error {
+	if key[0] != keyThreadHead {
+		w.del(key)
+		return w.Err
+	}
+	if len(key) != len(ThreadHeadKey(Fingerprint{})) {
+		return nil // a place in the thread
+	}
+	t, err := decodeThread(value)
+	if err != nil || t.Live == 0 {
+		return err
+	}
+	if isChild, err := isStoredChild(txn, &t); isChild || err != nil {
+		return err
+	}
+	w.Put(RootActivityKey(t.Activity, Fingerprint(key[1:])), []byte(t.ID))
+	w.Put(rootIDKey(t.ID), nil)
+	return w.Err
+}
+
+// HasRootThreads reports whether the index is complete.
+func (s *Store) HasRootThreads(txn *badger.Txn) (bool, error) {
+	p, err := s.readMark(txn, rootThreadsMark)
+	return p.whole, err
+}
+
+// RootThreadIDs is [Store.ThreadIDs] for the index of root threads, which must be complete.
+func RootThreadIDs(txn *badger.Txn, prefix string, most int) (ids []event.ThreadID, whole bool) {
+	if ids = appendIDs(nil, txn, keyRootID, prefix, most); len(ids) > most {
+		return nil, false
+	}
+	return ids, true
+}
