@@ -3,6 +3,7 @@ package event
 import (
 	"cmp"
 	"encoding/json"
+	"strconv"
 	"strings"
 
 	"github.com/runlog/runlog/event/scan"
@@ -68,6 +69,8 @@ type NotRetryable struct {
 	ChildRunID RunID `json:"childRunId,omitempty"`
 	// Again is set if force would allow a retry from a step. It has the steps that may then run again, finished or not.
 	Again *StepNames `json:"again,omitempty"`
+	// Limit is set if more later runs have followed than force can pass. It is that number, [MaxPassedRuns].
+	Limit int `json:"limit,omitempty"`
 }
 
 // StepNames is the beginning of a list of steps.
@@ -116,6 +119,9 @@ func (e *NotRetryable) explanation() string {
 	case RetryStatus:
 		return "only a failed or lost run can be retried"
 	case RetryMovedOn:
+		if e.Limit > 0 {
+			return "the thread has gone on after this run; force passes at most " + strconv.Itoa(e.Limit) + " later runs, and more have followed"
+		}
 		if e.Step != "" {
 			return "the thread has gone on after this run, and a child of the step " + e.Step + " is deleted or may be forgotten"
 		}

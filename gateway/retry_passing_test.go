@@ -156,3 +156,16 @@ func TestRetryRepeatsADecisionThatAnIdleRunHasCancelled(t *testing.T) {
 	h.passes("a", `["hook"]`)
 	h.questionIs("t", "resolved")
 }
+
+func TestForcedRetryNamesItsLimit(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.hostedTurn("a", "", agentFailed)
+	h.hostedTurn("b", "", agentFailed)
+	for n := range event.MaxPassedRuns {
+		h.append(fmt.Sprint("idle", n), startIn("t"), finished())
+	}
+	h.hasMovedOn("a", "", "limit", "")
+	h.hasMovedOn("a", withForce, "limit", "1000", "detail", `"the thread has gone on after this run; force passes at most 1000 later runs, and more have followed"`)
+	h.has(h.must(201, "POST", "/v1/runs/b/retry", withForce), "passedRunIds.#", "1000")
+}

@@ -39,6 +39,9 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 		}); err != nil {
 			return err
 		}
+		if len(after.Passed) > event.MaxPassedRuns {
+			return &event.NotRetryable{Reason: event.RetryMovedOn, Limit: event.MaxPassedRuns}
+		}
 		if after.MovedOn {
 			return &event.NotRetryable{Reason: event.RetryMovedOn}
 		}
