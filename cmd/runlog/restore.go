@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -45,7 +46,7 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	if name, err := occupied(c.Data); err != nil || name != "" {
 		return errors.Join(err, fmt.Errorf("%s contains %s: a backup can only be restored into an empty directory", cli.OneLine(c.Data), cli.OneLine(name)))
 	}
-	f, release, err := c.open(t.In)
+	f, release, err := c.open(ctx, t.In)
 	if err != nil {
 		return err
 	}
@@ -75,7 +76,7 @@ func (c *restoreCmd) Run(ctx context.Context, t *cli.Terminal) error {
 
 // open returns the backup as a file, because it is read twice. It copies a pipe to a temporary file without a name, so that
 // a killed process leaves no copy of the data.
-func (c *restoreCmd) open(stdin io.Reader) (f *os.File, release func(), err error) {
+func (c *restoreCmd) open(ctx context.Context, stdin io.Reader) (f *os.File, release func(), err error) {
 	if c.File != "-" {
 		f, err = os.Open(c.File)
 		return f, func() { f.Close() }, err
@@ -92,9 +93,11 @@ func (c *restoreCmd) open(stdin io.Reader) (f *os.File, release func(), err erro
 		return nil, nil, err
 	}
 	if err = os.Remove(f.Name()); err == nil {
-		_, err = io.Copy(f, stdin)
+		pipe := cli.Interruptible(stdin)
+		defer context.AfterFunc(ctx, func() { pipe.Close() })()
+		_, err = io.Copy(f, pipe)
 	}
-	if err != nil {
+	if err = cmp.Or(ctx.Err(), err); err != nil {
 		f.Close()
 		return nil, nil, fmt.Errorf("restore: copy standard input: %w", err)
 	}

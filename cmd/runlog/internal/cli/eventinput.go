@@ -22,7 +22,7 @@ func OpenEvents(name string, t *Terminal) (*EventInput, error) {
 		if f, ok := t.In.(*os.File); ok && regular(f) {
 			return &EventInput{f, "standard input", true}, nil
 		}
-		return &EventInput{interruptible(t.In), "standard input", false}, nil
+		return &EventInput{Interruptible(t.In), "standard input", false}, nil
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -31,10 +31,10 @@ func OpenEvents(name string, t *Terminal) (*EventInput, error) {
 	return &EventInput{f, OneLine(name), regular(f)}, nil
 }
 
-// interruptible returns a reader of a pipe or terminal. Its Close ends a Read in progress, which closing a
+// Interruptible returns a reader of a pipe or terminal. Its Close ends a Read in progress, which closing a
 // terminal does not do. The goroutine ends with the input. If it is blocked in a read, it ends with the
 // process.
-func interruptible(in io.Reader) io.ReadCloser {
+func Interruptible(in io.Reader) io.ReadCloser {
 	r, w := io.Pipe()
 	go func() {
 		_, err := io.Copy(w, in)
