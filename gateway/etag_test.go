@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -89,4 +90,43 @@ func TestETagsAfterARestore(t *testing.T) {
 			h.must(204, "POST", path, custom(9), "Content-Type", "application/json", "If-Match", lost[path][n])
 		}
 	}
+}
+
+// Two clusters give the same generations to their streams, and the same offsets to their changes.
+func TestETagsOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	var clusters []*harness
+	for n, id := range []string{"deleted", "new"} {
+		h := start(t)
+		h.node.commit(event.LeaderStart{Term: 1, ClusterID: id})
+		h.must(201, "PUT", chat, custom(n), asJSON...)
+		h.run("r", custom(n))
+		clusters = append(clusters, h)
+	}
+	old, h := clusters[0], clusters[1]
+	for _, path := range []string{chat, "/v1/stream/runs/r", "/v1/stream/_runs"} {
+		h.must(200, "GET", path, "", "If-None-Match", old.get(path).header.Get("ETag"))
+		h.must(304, "GET", path, "", "If-None-Match", h.get(path).header.Get("ETag"))
+	}
+	for _, method := range []string{"GET", "HEAD"} {
+		h.problem(412, "precondition_failed", "DELETE", chat, "", "If-Match", old.do(method, chat, "").header.Get("ETag"))
+	}
+}
+
+// During an upgrade, a program can read through one version and write through the other.
+func TestETagsOfOlderNodes(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.must(201, "PUT", chat, custom(0), asJSON...)
+	s, err := h.node.Stream(t.Context(), event.StreamName(strings.TrimPrefix(chat, "/v1/stream/")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	olderForm := regexp.MustCompile(`^"` + string(s.Generation) + `:\d+:1"$`)
+	if tag := h.get(chat).header.Get("ETag"); !olderForm.MatchString(tag) {
+		t.Errorf("an older node cannot read %s", tag)
+	}
+	older := `"` + string(s.Generation) + `:0:1"`
+	h.must(200, "GET", chat, "", "If-None-Match", older)
+	h.must(204, "POST", chat, custom(1), "Content-Type", "application/json", "If-Match", older)
 }

@@ -285,7 +285,7 @@ func (api *API) head(c *gin.Context, s stream) error {
 	showStream(c, &v)
 	h := c.Writer.Header()
 	h["Cache-Control"] = noStore
-	h["Etag"] = []string{etagOf(api.replica, &v, 0, v.Tail, v.Closed)}
+	h["Etag"] = []string{api.reads.etags.of(&v, 0, v.Tail, v.Closed)}
 	if v.TTLSeconds != nil {
 		h["Stream-Ttl"] = []string{strconv.FormatInt(*v.TTLSeconds, 10)}
 	}

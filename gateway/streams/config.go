@@ -47,5 +47,5 @@ func New(cfg *Config) *API {
 	}
 	subscriptions := subscriptionState{cfg.Subscriptions, cfg.State, cfg.Log}
 	control := &subscriptionAPI{subscriptions, wakeAPI{subscriptions}, cfg.WebhookTargets}
-	return &API{streams: all, replica: cfg.State, reads: &reads{cfg.State, cfg.Live, cfg.LongPoll, cfg.Window}, control: control.control}
+	return &API{streams: all, replica: cfg.State, reads: &reads{etags{cfg.State, cfg.Plain}, cfg.Live, cfg.LongPoll, cfg.Window}, control: control.control}
 }

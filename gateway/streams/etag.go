@@ -2,10 +2,12 @@ package streams
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/event"
@@ -13,27 +15,41 @@ import (
 	"github.com/runlog/runlog/gateway/request"
 )
 
-// etagOf returns the ETag for a read from start. The generation separates streams that had the same name one
+// etags writes and reads the ETags of streams.
+type etags struct {
+	replica *replica.State
+	cluster interface{ ClusterID() string }
+}
+
+// of returns the ETag for a read from start. The generation separates streams that had the same name one
 // after the other. closed is included because a close without a message changes the answer but not the end.
-func etagOf(state *replica.State, s *event.Stream, start, end event.Offset, closed bool) string {
-	tag := `"` + state.ETagPrefix() + string(s.Generation) + ":" + start.String() + ":" + end.String()
+func (e etags) of(s *event.Stream, start, end event.Offset, closed bool) string {
+	tag := `"` + e.replica.ETagPrefix() + string(s.Generation) + ":" + e.clusterDigits() + start.String() + ":" + end.String()
 	if closed {
 		tag += ":c"
 	}
 	return tag + `"`
 }
 
-var etagForm = regexp.MustCompile(`^(.+):\d+:(\d+)(:c)?$`)
+// clusterDigits returns 20 digits that stand for the cluster, because another cluster has the same generations. In an ETag, they
+// are a part of the start, which older nodes ignore. So If-Match works on all nodes during an upgrade.
+func (e etags) clusterDigits() string {
+	return fmt.Sprintf("%020d", xxhash.Sum64String(e.cluster.ClusterID()))
+}
 
-// versionOf returns how far the reader with an ETag knows its stream. An ETag from before a restore says nothing.
-func (api *API) versionOf(etag string) (event.StreamVersion, bool) {
-	etag, current := strings.CutPrefix(etag, api.replica.ETagPrefix())
+// etagForm also matches the ETags of older nodes, which do not name the cluster.
+var etagForm = regexp.MustCompile(`^(.+):(\d{20})?\d+:(\d+)(:c)?$`)
+
+// versionOf returns how far the reader with an ETag knows its stream. An ETag from another cluster, or from before a restore,
+// says nothing.
+func (e etags) versionOf(etag string) (event.StreamVersion, bool) {
+	etag, current := strings.CutPrefix(etag, e.replica.ETagPrefix())
 	parts := etagForm.FindStringSubmatch(etag)
-	if parts == nil || !current {
+	if parts == nil || !current || parts[2] != "" && parts[2] != e.clusterDigits() {
 		return event.StreamVersion{}, false
 	}
-	end, ok := request.ParseNumber(parts[2])
-	return event.StreamVersion{Generation: event.Generation(parts[1]), Tail: event.Offset(end), Closed: parts[3] != ""}, ok
+	end, ok := request.ParseNumber(parts[3])
+	return event.StreamVersion{Generation: event.Generation(parts[1]), Tail: event.Offset(end), Closed: parts[4] != ""}, ok
 }
 
 // setCondition makes a write depend on its If-Match, If-None-Match and Expected-Offset.
@@ -50,7 +66,7 @@ func (api *API) setCondition(c *gin.Context, s stream) (err error) {
 	var condition event.Condition
 	switch s := s.(type) {
 	case plainStream:
-		condition, err = request.ReadCondition(c.Request.Header, api.versionOf)
+		condition, err = request.ReadCondition(c.Request.Header, api.reads.etags.versionOf)
 		condition.Stream = s.name
 	case runStream:
 		condition, err = api.conditionOfRun(c.Request, s)
@@ -63,7 +79,7 @@ func (api *API) setCondition(c *gin.Context, s stream) (err error) {
 // conditionOfRun compares the generations of ETags, and leaves the rest to Apply. No other run can get the id in between,
 // because a deleted run keeps it for more than a day.
 func (api *API) conditionOfRun(r *http.Request, s runStream) (event.Condition, error) {
-	c, err := request.ReadCondition(r.Header, api.versionOf)
+	c, err := request.ReadCondition(r.Header, api.reads.etags.versionOf)
 	excludesETags := c.Unless != nil && c.Unless.Versions != nil
 	if err != nil || c.Versions == nil && !excludesETags {
 		return c, err

@@ -24,6 +24,8 @@ type Plain interface {
 	Messages(ctx context.Context, name event.StreamName, from event.Offset, maxMessages, maxBytes int) (event.StreamPage, error)
 	// WatchStream subscribes to changes of a stream. The stream need not exist yet.
 	WatchStream(name event.StreamName) flow.Watch
+	// ClusterID returns the id of the cluster, which the ETags of streams contain.
+	ClusterID() string
 }
 
 // plainStream is a stream that is neither a run nor the stream of changes.

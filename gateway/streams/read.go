@@ -10,7 +10,6 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
-	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/response"
 )
@@ -113,7 +112,7 @@ func answerNow(c *gin.Context, v *event.Stream) error {
 
 // reads serves reads of all kinds of streams.
 type reads struct {
-	replica  *replica.State
+	etags    etags
 	live     *flow.Live
 	longPoll time.Duration // how long a long poll waits for a message
 	window   time.Duration // how long a connection with server-sent events lasts
@@ -184,7 +183,7 @@ func (r *reads) showMessages(c *gin.Context, v *event.Stream, from, end event.Of
 	}
 	named := *v
 	named.Generation = page.Generation
-	etag := etagOf(r.replica, &named, from, end, closed)
+	etag := r.etags.of(&named, from, end, closed)
 	h["Etag"] = []string{etag}
 	if held, ok := request.HeldETag(c.Request.Header, etag); ok {
 		h["Etag"] = []string{held}
