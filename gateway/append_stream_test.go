@@ -50,7 +50,7 @@ func openAppends(t testing.TB, client *http.Client, url string, headers ...strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != "application/x-ndjson" {
+	if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != "application/x-ndjson; charset=utf-8" {
 		b, _ := io.ReadAll(resp.Body)
 		t.Fatalf("%s %v %s", resp.Status, resp.Header, b)
 	}

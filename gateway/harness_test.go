@@ -232,7 +232,7 @@ func (s *stream) close() {
 	s.resp.Body.Close()
 }
 
-// frame is one server-sent event, or a comment.
+// frame is one server-sent event, a comment, or a retry.
 type frame struct {
 	id, data, retry string
 	comment         bool
@@ -249,15 +249,18 @@ func (s *stream) next() (frame, error) {
 		line = strings.TrimSuffix(line, "\n")
 		switch name, value, _ := strings.Cut(line, ":"); {
 		case line == "":
+			if f == (frame{}) {
+				s.t.Error("an empty line that ends no event")
+			}
 			return f, nil
 		case name == "":
-			f.comment = true
+			return frame{comment: true}, nil
 		case name == "id":
 			f.id = strings.TrimPrefix(value, " ")
 		case name == "data":
 			f.data += strings.TrimPrefix(value, " ")
 		case name == "retry":
-			f.retry = strings.TrimPrefix(value, " ")
+			return frame{retry: strings.TrimPrefix(value, " ")}, nil
 		default:
 			s.t.Errorf("unexpected line %q", line)
 		}

@@ -19,7 +19,7 @@ func TestHead(t *testing.T) {
 		}
 	}
 	for _, accept := range []string{"text/event-stream", "application/x-ndjson"} {
-		if r := h.do("HEAD", "/v1/runs/r/events", "", "Accept", accept); r.status != 200 || r.header.Get("Content-Type") != accept {
+		if r := h.do("HEAD", "/v1/runs/r/events", "", "Accept", accept); r.status != 200 || r.header.Get("Content-Type") != accept+"; charset=utf-8" {
 			t.Errorf("%s: %d %v", accept, r.status, r.header)
 		}
 		if r := h.do("HEAD", "/v1/runs/r/events?from=99", "", "Accept", accept); r.status != 416 {

@@ -126,7 +126,7 @@ type replayLines struct {
 func (t *replayTest) lines(body io.Reader) *replayLines {
 	t.Helper()
 	resp := t.open(body, "Accept", "application/x-ndjson")
-	if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != "application/x-ndjson" {
+	if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != "application/x-ndjson; charset=utf-8" {
 		t.Fatalf("answered %s", resp.Status)
 	}
 	s := bufio.NewScanner(resp.Body)

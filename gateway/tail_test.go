@@ -228,7 +228,7 @@ func TestSSEHeaders(t *testing.T) {
 	h.run("r")
 	s := h.sse("/v1/runs/r/events")
 	for name, want := range map[string]string{
-		"Content-Type": "text/event-stream", "Cache-Control": "no-cache", "X-Accel-Buffering": "no", "Content-Encoding": "",
+		"Content-Type": "text/event-stream; charset=utf-8", "Cache-Control": "no-cache", "X-Accel-Buffering": "no", "Content-Encoding": "",
 	} {
 		if got := s.resp.Header.Get(name); got != want {
 			t.Errorf("%s: %q", name, got)

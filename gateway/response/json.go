@@ -12,12 +12,13 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// Values of Content-Type. They are shared, so setting them allocates nothing.
+// Values of Content-Type. They are shared, so setting them allocates nothing. Without a charset, Python's requests
+// reads server-sent events as Latin-1, and guesses for lines.
 var (
 	ContentTypeJSON    = []string{"application/json"}
 	contentTypeProblem = []string{"application/problem+json"}
-	ContentTypeNDJSON  = []string{"application/x-ndjson"}
-	ContentTypeSSE     = []string{"text/event-stream"}
+	ContentTypeNDJSON  = []string{"application/x-ndjson; charset=utf-8"}
+	ContentTypeSSE     = []string{"text/event-stream; charset=utf-8"}
 )
 
 // AppendString appends s as a JSON string.

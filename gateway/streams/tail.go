@@ -59,6 +59,9 @@ func (r *reads) tail(c *gin.Context, s stream, v *event.Stream, q readQuery) err
 	return nil
 }
 
+// contentTypeSSE names no charset, because the protocol's conformance tests demand exactly this value.
+var contentTypeSSE = []string{"text/event-stream"}
+
 // open begins the answer. It is called after the first read, so that an error of that read reaches the reader.
 func (t *tail) open() error {
 	if t.opened {
@@ -66,7 +69,7 @@ func (t *tail) open() error {
 	}
 	t.opened = true
 	h := t.C.Writer.Header()
-	h["Content-Type"] = response.ContentTypeSSE
+	h["Content-Type"] = contentTypeSSE
 	response.NoCache(h)
 	flow.Unbuffered(h)
 	if t.encodes() {

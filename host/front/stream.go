@@ -12,7 +12,7 @@ import (
 // closes. If the sending process dies, the client sees a normal end of the stream and reconnects. It does not
 // see an error.
 func StreamHeader(h http.Header) {
-	h.Set("Content-Type", "text/event-stream")
+	h.Set("Content-Type", "text/event-stream; charset=utf-8")
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Accel-Buffering", "no")
 	h.Set("Transfer-Encoding", "identity")

@@ -9,11 +9,13 @@ import (
 	"strconv"
 )
 
+// An empty line follows only data. At other empty lines, some readers yield an event without data: httpx-sse does so after
+// a retry, and whenever an earlier event had an id.
 const (
 	// Comment is a line that readers ignore. It keeps proxies from closing an idle connection.
-	Comment = ":\n\n"
-	// Retry tells a browser to reconnect one second after a broken connection.
-	Retry = "retry: 1000\n\n"
+	Comment = ":\n"
+	// Retry tells a browser to reconnect one second after a broken connection. It becomes a line of the next event.
+	Retry = "retry: 1000\n"
 	// End ends the data, and with it the event.
 	End = "\n\n"
 )
