@@ -71,11 +71,15 @@ func New(cfg Config) (*Gateway, error) {
 // ServeHTTP answers one request.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = withSentPath(w, r)
+	next := g.plain
 	if wantsCompression(r) {
-		g.compressed.ServeHTTP(w, r)
+		next = g.compressed
+	}
+	if !r.ProtoAtLeast(1, 1) && r.Method == http.MethodGet {
+		serveUnframed(next, w, r)
 		return
 	}
-	g.plain.ServeHTTP(w, r)
+	next.ServeHTTP(w, r)
 }
 
 // Drain ends every tail between two events and makes the readiness check fail. Other requests continue. Call

@@ -44,7 +44,7 @@ func NewServer(h http.Handler, logger *slog.Logger, origins ...Origin) *http.Ser
 
 // connContext prepares a new connection, and returns the context for its requests.
 func connContext(ctx context.Context, c net.Conn) context.Context {
-	return request.WithClient(flow.ConnContext(ctx, c), c)
+	return request.WithClient(flow.ConnContext(withSocket(ctx, c), c), c)
 }
 
 // Listener returns a listener for the server of [NewServer], on which single appends cost less processor time, and

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -17,6 +18,7 @@ import (
 type Feed struct {
 	Writer
 	SSE    bool
+	Finite bool // the feed does not follow, so a normal end says that the reader has everything
 	Watch  Watch
 	Opened bool // the answer has begun: after an error it can only end
 }
@@ -31,14 +33,19 @@ func (l *Live) Serve(c *gin.Context, events bool, watch Watch, what string, run 
 	}
 	defer end()
 	f := &Feed{Writer: l.Writer(c), SSE: events, Watch: watch}
-	ctx := c.Request.Context()
-	err = run(ctx, f)
+	return f.Finish(run(c.Request.Context(), f), what)
+}
+
+// Finish ends the feed after its last write. It returns err if the response has not begun. Otherwise an error aborts the
+// response, because after a normal end the client would think that this was everything. Only server-sent events that follow
+// end normally, because their readers reconnect in both cases. what and attrs are for the log.
+func (f *Feed) Finish(err error, what string, attrs ...any) error {
 	if !f.Opened || err == nil {
 		return err
 	}
-	l.Ended(ctx, err, what)
-	if !events || response.IsArchive(err) {
-		panic(http.ErrAbortHandler) // after a normal end the client would think that this was everything
+	f.Live.Ended(f.C.Request.Context(), err, what, attrs...)
+	if f.Finite || !f.SSE || response.IsArchive(err) {
+		panic(http.ErrAbortHandler)
 	}
 	return nil
 }
@@ -73,24 +80,28 @@ func (f *Feed) Begin(ctx context.Context, find func() error) (bool, error) {
 		}
 		retry.Stop()
 		if f.Live.Drain.Begun() || ctx.Err() != nil {
-			return false, context.Cause(ctx)
+			return false, cmp.Or(context.Cause(ctx), err)
 		}
 	}
 }
 
 // Pump calls send until it returns [End] or an error, or until the gateway drains. If the feed does not follow,
-// it ends when there is nothing more to send.
+// it ends when there is nothing more to send, and a drain before that is an error.
 func (f *Feed) Pump(ctx context.Context, follow bool, send func() (Next, error)) error {
 	if f.C.Request.Method == http.MethodHead {
 		return nil // a HEAD request has no body to wait for
 	}
-	return f.Follow(ctx, func() (Next, error) {
-		next, err := send()
-		if next == Wait && !follow {
+	var next Next
+	err := f.Follow(ctx, func() (_ Next, err error) {
+		if next, err = send(); next == Wait && !follow {
 			next = End
 		}
 		return next, err
 	})
+	if err == nil && !follow && next != End {
+		return response.ErrUnavailable
+	}
+	return err
 }
 
 // Follow calls step again after each change, and writes heartbeats meanwhile: see [Follower.Follow].

@@ -30,8 +30,11 @@ func (r *reads) writeOn(c *gin.Context, s stream, v *event.Stream, from event.Of
 		at += event.Offset(len(messages))
 		err := r.writePart(c, v, messages, at-event.Offset(len(messages)) == from, at == end)
 		free()
-		if err != nil || at == end {
-			return nil // the reader is gone and needs no answer
+		if err != nil {
+			panic(http.ErrAbortHandler) // a reader that was too slow is still there
+		}
+		if at == end {
+			return nil
 		}
 		next, release, err := r.readPiece(c.Request.Context(), s, at, flow.ChunkBytes)
 		if err != nil {

@@ -122,7 +122,7 @@ func (api *API) getEvents(c *gin.Context) error {
 		}
 		return api.page(c, sel, wait)
 	}
-	t := &tail{Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: as == request.FormSSE}, api: api, sel: sel, follow: follow, frame: frameSSE}
+	t := &tail{Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: as == request.FormSSE, Finite: !follow}, api: api, sel: sel, frame: frameSSE}
 	if ctx := c.Request.Context(); mark != "" && access.Of(ctx).ThreadOf(ctx, event.MayRead, id) == nil { // the thread has the attachments
 		t.Filter = mark.Filter()
 	}

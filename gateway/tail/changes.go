@@ -42,7 +42,6 @@ type changeFeed struct {
 	tail    bool          // begin at the tail
 	limit   int           // 0: no limit
 	fresh   replica.Freshness
-	follow  bool
 	next    event.Offset
 	sent    int
 }
@@ -50,7 +49,8 @@ type changeFeed struct {
 // getChanges is GET /v1/changes. It serves the changes of all runs, which are also the stream _runs.
 func (api *ChangeAPI) getChanges(c *gin.Context) error {
 	q := request.NewQuery(c.Request)
-	f := &changeFeed{changes: api.Changes, replica: api.State, limit: q.Count("limit", 0, 1, maxPageChanges), follow: q.Flag("live", true), fresh: replica.FreshnessOf(q)}
+	f := &changeFeed{changes: api.Changes, replica: api.State, limit: q.Count("limit", 0, 1, maxPageChanges), fresh: replica.FreshnessOf(q)}
+	follow := q.Flag("live", true)
 	wait := time.Duration(q.Count("waitMs", 0, 0, int(maxWait.Milliseconds()))) * time.Millisecond
 	f.changes.Prefix, f.changes.ThreadPrefix = q.Prefix("prefix"), q.Prefix("threadPrefix")
 	if f.tail = q.Text("from") == "tail"; f.tail && q.Has("after") {
@@ -86,7 +86,7 @@ func (api *ChangeAPI) getChanges(c *gin.Context) error {
 		return f.page(wait)
 	}
 	return api.Live.Serve(c, as == request.FormSSE, watch, "changes", func(ctx context.Context, feed *flow.Feed) error {
-		f.Feed = feed
+		f.Feed, feed.Finite = feed, !follow
 		return f.run(ctx)
 	})
 }
@@ -129,8 +129,8 @@ func (f *changeFeed) run(ctx context.Context) error {
 	if err := f.Open(); err != nil {
 		return err
 	}
-	err = f.Pump(ctx, f.follow, func() (flow.Next, error) { return f.send(ctx) })
-	if errors.Is(err, response.ErrUnavailable) && f.SSE && f.tail && f.sent == 0 && f.next > 0 {
+	err = f.Pump(ctx, !f.Finite, func() (flow.Next, error) { return f.send(ctx) })
+	if errors.Is(err, response.ErrUnavailable) && f.SSE && !f.Finite && f.tail && f.sent == 0 && f.next > 0 {
 		// Without an id, an EventSource would begin at the tail of the next node, and miss what this one lacks.
 		return f.Send(append(sse.AppendNumberID(nil, uint64(f.next-1)), '\n'))
 	}
@@ -140,7 +140,7 @@ func (f *changeFeed) run(ctx context.Context) error {
 // send writes the next changes.
 func (f *changeFeed) send(ctx context.Context) (flow.Next, error) {
 	page, err := f.changes.Visible(ctx, f.next, f.most())
-	if errors.Is(err, event.ErrOffsetOutOfRange) {
+	if errors.Is(err, event.ErrOffsetOutOfRange) && !f.Finite {
 		return flow.Wait, nil // the state was replaced, and the new one is still behind
 	}
 	if err != nil || len(page.Changes) == 0 {

@@ -19,7 +19,7 @@ func (api *API) Connect(c *gin.Context, run event.RunID, known []string, mark at
 	scope := event.ScopeThread
 	t := &tail{
 		Feed: flow.Feed{Writer: api.Live.Writer(c), SSE: true}, api: api, sel: selection{run: run},
-		follow: true, frame: frameSSE, join: &scope, known: known, late: true,
+		frame: frameSSE, join: &scope, known: known, late: true,
 	}
 	t.Filter = mark.Filter()
 	return t.serve()

@@ -7,7 +7,6 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
-	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/internal/sse"
 	"github.com/runlog/runlog/projection"
 )
@@ -19,12 +18,12 @@ import (
 //
 // A tail ends after the terminal event, at the tail if it does not follow the run, between two events when the
 // gateway drains, when the reader needs longer than FlushTimeout for a write, or when the reader disconnects.
-// It never skips an event: a disconnected reader continues from its cursor.
+// It never skips an event: a disconnected reader continues from its cursor. A tail that does not follow aborts its response
+// unless it has sent everything.
 type tail struct {
 	flow.Feed
 	api    *API
 	sel    selection
-	follow bool // continue at the tail
 	frame  framer
 	join   *event.Scope       // begin with a snapshot of this scope; nil: begin with the events
 	joined *event.Scope       // it began with a snapshot of this scope, and continues after a broken connection
@@ -34,8 +33,7 @@ type tail struct {
 	newest *newest            // what this tail shares with the run's other tails; nil: nothing
 	late   bool               // a joining client must get the thread's state before the run's first event
 
-	sent  int  // events
-	whole bool // everything that was requested has been sent
+	sent int // events
 }
 
 // serve answers the request. It returns an error only if the answer has not begun.
@@ -47,18 +45,8 @@ func (t *tail) serve() error {
 	defer end()
 	t.Watch = t.api.Reader.Watch(t.sel.run)
 	defer t.Watch.Close()
-	ctx := t.C.Request.Context()
-	err = t.run(ctx)
-	if !t.Opened {
-		return err
-	}
-	t.Live.Ended(ctx, err, "tail", "run", t.sel.run, "offset", t.sel.from)
-	if !t.SSE && !t.whole && (err != nil || !t.follow) || response.IsArchive(err) {
-		// Lines have no offset, so after a normal end the client would think that this was everything. A live
-		// tail normally ends only with the run, so draining may end it between two events.
-		panic(http.ErrAbortHandler)
-	}
-	return nil
+	err = t.run(t.C.Request.Context())
+	return t.Finish(err, "tail", "run", t.sel.run, "offset", t.sel.from)
 }
 
 // run streams from the first read to the end.
@@ -82,14 +70,13 @@ func (t *tail) run(ctx context.Context) error {
 		return err
 	}
 	if t.C.Request.Method == http.MethodHead {
-		t.whole = true // a HEAD request has no body to wait for
-		return nil
+		return nil // a HEAD request has no body to wait for
 	}
 	defer t.leaveNewest()
 	var direct *flow.Direct
-	err = t.Pump(ctx, t.follow, func() (flow.Next, error) {
+	err = t.Pump(ctx, !t.Finite, func() (flow.Next, error) {
 		next, err := t.step(ctx)
-		if next == flow.Wait && t.follow && t.newest != nil && t.newest.shared() {
+		if next == flow.Wait && !t.Finite && t.newest != nil && t.newest.shared() {
 			if direct = t.Direct(); direct != nil {
 				return flow.End, err
 			}
@@ -105,9 +92,8 @@ func (t *tail) run(ctx context.Context) error {
 // step sends the next part of the run.
 func (t *tail) step(ctx context.Context) (flow.Next, error) {
 	page, err := t.pump(ctx)
-	t.whole = err == nil && t.over(&page)
 	switch {
-	case err != nil || t.whole:
+	case err != nil || t.over(&page):
 		return flow.End, err
 	case t.sel.from < page.Tail:
 		return flow.Again, nil
@@ -181,7 +167,7 @@ func (t *tail) over(p *event.Page) bool {
 	if t.sel.limit > 0 && t.sent >= t.sel.limit {
 		return true
 	}
-	return t.sel.from >= p.Tail && (p.Ended || !t.follow)
+	return t.sel.from >= p.Tail && (p.Ended || t.Finite)
 }
 
 // pump reads the next part of the run and writes it. The part is small if other tails with slow readers hold
@@ -199,7 +185,7 @@ func (t *tail) pump(ctx context.Context) (event.Page, error) {
 	bytes, free := t.Live.Piece(flow.ChunkBytes)
 	defer free()
 	page, err := t.api.Reader.Records(ctx, t.sel.run, t.sel.from, most, bytes)
-	if errors.Is(err, event.ErrOffsetOutOfRange) {
+	if errors.Is(err, event.ErrOffsetOutOfRange) && !t.Finite {
 		return event.Page{}, t.Open() // the state was replaced, and the new one is still behind
 	}
 	if err != nil || len(page.Records) == 0 {

@@ -41,16 +41,16 @@ func (e *beyondThread) Problem() (code string, fields any) {
 }
 
 // feed streams a thread to one reader: the events of all runs in order, each event once, then new events
-// of any run. It does not end by itself.
+// of any run. It does not end by itself, unless it is finite.
 type feed struct {
 	*flow.Feed
 	threads Reader
+	runs    runHeads
 	replica *replica.State
 	cursors cursorForm
 	thread  event.ThreadID
 	after   event.ThreadCursor
 	fresh   replica.Freshness
-	follow  bool
 	// whole: the reader began at the start of the thread, which is the oldest run that is kept. Runs that
 	// retention purges before the reader gets to them are skipped.
 	whole bool
@@ -58,6 +58,12 @@ type feed struct {
 	told  event.ThreadCursor // the reader's cursor. It is before after if runs were passed over
 	cycle uint64             // of the thread in which after is a cursor
 	queue []event.RunID      // the queue that the reader knows
+	last  event.RunID        // of the last event that a finite feed has sent
+}
+
+// runHeads is the part of a node's own state that says whether a run exists.
+type runHeads interface {
+	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 }
 
 // getThreadEvents is GET /v1/threads/{threadId}/events.
@@ -67,9 +73,10 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 		return err
 	}
 	t := &feed{
-		threads: api.Threads, replica: api.State, cursors: api.cursorsFor(c),
-		thread: r.id, follow: r.q.Flag("live", true), fresh: replica.FreshnessOf(r.q),
+		threads: api.Threads, runs: api.Runs, replica: api.State, cursors: api.cursorsFor(c),
+		thread: r.id, fresh: replica.FreshnessOf(r.q),
 	}
+	follow := r.q.Flag("live", true)
 	mark := attachment.MarkOf(r.q, api.Threads.Roster)
 	if r.q.Has("after") {
 		if t.after, err = t.cursors.parse(r.q.Text("after")); err != nil {
@@ -90,7 +97,7 @@ func (api *API) getThreadEvents(c *gin.Context) error {
 	}
 	t.whole, t.told = t.after == event.ThreadCursor{}, t.after
 	return api.Live.Serve(c, true, api.Threads.WatchThread(r.id), "thread", func(ctx context.Context, f *flow.Feed) error {
-		t.Feed, f.Filter = f, mark.Filter()
+		t.Feed, f.Finite, f.Filter = f, !follow, mark.Filter()
 		return t.run(ctx)
 	})
 }
@@ -107,11 +114,14 @@ func (t *feed) run(ctx context.Context) error {
 	if err := t.Open(); err != nil {
 		return err
 	}
+	if err := t.checkRuns(ctx, first.Records); err != nil {
+		return err
+	}
 	t.cycle = first.Cycle
 	if _, err := t.sendPage(&first); err != nil {
 		return err
 	}
-	return t.Pump(ctx, t.follow, func() (flow.Next, error) { return t.send(ctx) })
+	return t.Pump(ctx, !t.Finite, func() (flow.Next, error) { return t.send(ctx) })
 }
 
 // locate finds the cursor in the thread, or proves that it does not exist. It returns the first events.
@@ -141,6 +151,9 @@ func (t *feed) locate(ctx context.Context) (first event.ThreadRecordPage, err er
 // send writes the next events.
 func (t *feed) send(ctx context.Context) (flow.Next, error) {
 	page, err := t.threads.ThreadRecords(ctx, t.thread, t.after, flow.ChunkRecords, flow.ChunkBytes)
+	if err := t.checkRuns(ctx, page.Records); err != nil {
+		return flow.End, err
+	}
 	if page.Cycle > t.cycle { // the thread has begun, or was forgotten and has begun again
 		if t.after != (event.ThreadCursor{}) {
 			t.cursors.laps += lap
@@ -155,7 +168,7 @@ func (t *feed) send(ctx context.Context) (flow.Next, error) {
 		t.after = purged.Next
 		return flow.Again, nil
 	}
-	if movedOn(err) {
+	if movedOn(err) && !t.Finite {
 		return flow.Wait, nil // the state was replaced, and the new one is still behind
 	}
 	if err != nil {
@@ -168,11 +181,29 @@ func (t *feed) send(ctx context.Context) (flow.Next, error) {
 	return next, err
 }
 
+// checkRuns is called after the read of a page. In a finite feed, it returns an error if a run is gone that the feed has begun
+// to read. A read passes over the rest of such a run, and the reader would take its first part for the whole.
+func (t *feed) checkRuns(ctx context.Context, records []event.ThreadRecord) (err error) {
+	if !t.Finite {
+		return nil
+	}
+	if t.last != "" {
+		_, err = t.runs.RunHead(ctx, t.last)
+	}
+	for i := 0; i < len(records) && err == nil; i++ {
+		if records[i].Run != t.last {
+			t.last = records[i].Run
+			_, err = t.runs.RunHead(ctx, t.last)
+		}
+	}
+	return err
+}
+
 // sendQueue tells the reader if the queue of the thread has changed. The message repeats the reader's cursor, because
 // clients expect one in each message. So it comes only after an event.
 func (t *feed) sendQueue() error {
 	queue := t.threads.ThreadQueue(t.thread)
-	if slices.Equal(queue, t.queue) || t.told.Offset == 0 || !t.follow {
+	if slices.Equal(queue, t.queue) || t.told.Offset == 0 || t.Finite {
 		return nil
 	}
 	t.queue = queue

@@ -61,7 +61,8 @@ func (rd *RunReader) StepRecords(ctx context.Context, id event.RunID, from event
 }
 
 // ThreadStepRecords is [RunReader.StepRecords] for the runs of a thread, in order of creation. It skips deleted runs, and
-// does not wait for the end of open ones. more reports whether the thread has events after page.Next.
+// does not wait for the end of open ones. more reports whether the thread has events after page.Next. If the cursor is inside
+// a deleted run, the caller has only a part of its records, and the error is [event.ErrRunDeleted].
 func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID, after event.ThreadCursor, maxRecords, maxBytes int) (page event.ThreadRecordPage, more bool, err error) {
 	q := stepSearch{maxRecords, maxBytes, maxSearchBytes}
 	var ahead ThreadPrefetch
@@ -71,6 +72,8 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 		switch {
 		case readErr != nil:
 			err = readErr
+		case left != nil && at.Offset > 0:
+			err = event.ErrRunDeleted
 		case left != nil:
 			page.Next = event.ThreadCursor{Ordinal: at.Ordinal + 1}
 			if left.Purged { // retention may have purged very many
@@ -99,7 +102,7 @@ func (rd *ThreadReader) ThreadStepRecords(ctx context.Context, id event.ThreadID
 			}
 			s.Close()
 			if errors.Is(err, state.ErrDeletedMeanwhile) {
-				err = nil // the next round skips the run
+				err = nil // the next round finds the run deleted
 			}
 		}
 	}

@@ -23,7 +23,7 @@ var ours = map[string][]string{
 	"raftlog":      {"event", "fsm", "lease", "internal/address", "internal/diskspace", "internal/durable", "internal/firstbyte", "internal/watchdog"},
 	"archive":      {"event", "projection", "fsm", "raftlog", "internal/detour", "internal/diskspace", "internal/durable", "internal/nameless", "internal/rawjson"},
 	"lease":        {"event"},
-	"gateway":      {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/memory", "internal/published", "internal/rawjson", "internal/sse", "internal/timetable", "internal/version"},
+	"gateway":      {"event", "projection", "raftlog", "docs", "js", "python", "ui", "internal/memory", "internal/published", "internal/rawjson", "internal/socket", "internal/sse", "internal/timetable", "internal/version"},
 	"client":       {"event", "internal/rawjson", "internal/traceparent", "internal/webproxy"},
 	"host":         {"event", "client", "internal/address", "internal/rawjson", "internal/sse"},
 	"secure":       {"event", "internal/durable", "internal/firstbyte", "internal/socket"},
