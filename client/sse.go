@@ -18,13 +18,14 @@ var errFrame = errors.New("the stream is not a runlog event stream")
 // frames reads a server-sent event stream (WHATWG HTML, "Server-sent events") in the form that runlog writes:
 // one id line and one data line per event, LF line ends, and comments between events.
 type frames struct {
-	s *bufio.Scanner
+	s         *bufio.Scanner
+	commented bool // a comment was read
 }
 
 func newFrames(r io.Reader) *frames {
 	s := bufio.NewScanner(r)
 	s.Buffer(make([]byte, 0, 16<<10), maxFrameBytes)
-	return &frames{s}
+	return &frames{s: s}
 }
 
 // next returns the next event of a stream whose ids are offsets.
@@ -57,6 +58,8 @@ func (f *frames) frame() (id string, raw []byte, err error) {
 		name, value, _ := bytes.Cut(line, []byte(":"))
 		value = bytes.TrimPrefix(value, []byte(" "))
 		switch string(name) {
+		case "":
+			f.commented = true
 		case "id":
 			id = string(value)
 		case "data":

@@ -29,12 +29,16 @@ func (c *threads) ThreadTail(ctx context.Context, id event.ThreadID, after event
 		t := &threadTail{s: c.servers, thread: id, from: after, next: after}
 		f := &follower{s: c.servers, request: t.request, read: func(f *frames) (end, error) { return t.read(f, yield) }, place: func() string { return t.next.String() }}
 		if err := f.follow(ctx); err != nil {
-			if errors.Is(err, event.ErrOffsetOutOfRange) {
-				err = unknownCursor{err}
-			}
-			yield(event.ThreadRecord{}, fmt.Errorf("tail thread %s at %s: %w", id, t.next, err))
+			yield(event.ThreadRecord{}, fmt.Errorf("tail thread %s at %s: %w", id, t.next, explainCursor(err)))
 		}
 	}
+}
+
+func explainCursor(err error) error {
+	if errors.Is(err, event.ErrOffsetOutOfRange) {
+		return unknownCursor{err}
+	}
+	return err
 }
 
 // unknownCursor replaces the text of an [event.OffsetOutOfRange], which is about the offsets of a run.
@@ -54,13 +58,18 @@ type threadTail struct {
 }
 
 func (t *threadTail) request(ctx context.Context, at uint32) (*http.Request, error) {
+	return t.s.request(ctx, at, t.call())
+}
+
+// call returns the call for the events that have not been read yet.
+func (t *threadTail) call() *call {
 	r := streamCall(threadPath(t.thread, "/events"))
 	if t.next != t.from {
 		r.header.Set("Last-Event-ID", t.next.String())
 	} else {
 		r.query.Set("after", t.from.String())
 	}
-	return t.s.request(ctx, at, r)
+	return r
 }
 
 // streamCall returns a call that requests server-sent events.
@@ -72,29 +81,43 @@ func streamCall(path string) *call {
 	}}
 }
 
-// read yields the records of one connection, each once. The offsets of a run have no gaps. A whole run may be
-// missing, because runs can be deleted.
+// read yields the records of one connection.
 func (t *threadTail) read(f *frames, yield func(event.ThreadRecord, error) bool) (end, error) {
 	for {
-		id, raw, err := f.frame()
+		record, err := t.record(f)
 		switch {
 		case errors.Is(err, io.EOF):
 			return endLost, errors.New("the server ended the stream")
 		case err != nil:
 			return endLost, err
+		case !yield(record, nil):
+			return endStopped, nil
+		}
+	}
+}
+
+// record returns the next record of a connection that has not been read before. The offsets of a run have no gaps. A whole run
+// may be missing, because runs can be deleted.
+func (t *threadTail) record(f *frames) (event.ThreadRecord, error) {
+	for {
+		id, raw, err := f.frame()
+		if err != nil {
+			return event.ThreadRecord{}, err
 		}
 		at, err := event.ParseThreadCursor(id)
 		switch {
 		case err != nil:
-			return endLost, errFrame
-		case cmp.Or(cmp.Compare(at.Ordinal, t.next.Ordinal), cmp.Compare(at.Offset, t.next.Offset)) <= 0:
+			return event.ThreadRecord{}, errFrame
+		case compareCursors(at, t.next) <= 0:
 			continue // it was read before, or is a notice about the queue, which repeats the cursor
 		case at.Ordinal == t.next.Ordinal && at.Offset != t.next.Offset+1, at.Ordinal > t.next.Ordinal && at.Offset != 1:
-			return endLost, fmt.Errorf("the server sent %s after %s", at, t.next)
+			return event.ThreadRecord{}, fmt.Errorf("the server sent %s after %s", at, t.next)
 		}
 		t.next = at
-		if !yield(event.ThreadRecord{Cursor: at, Record: event.Record{Offset: at.Offset - 1, Raw: raw}}, nil) {
-			return endStopped, nil
-		}
+		return event.ThreadRecord{Cursor: at, Record: event.Record{Offset: at.Offset - 1, Raw: raw}}, nil
 	}
+}
+
+func compareCursors(a, b event.ThreadCursor) int {
+	return cmp.Or(cmp.Compare(a.Ordinal, b.Ordinal), cmp.Compare(a.Offset, b.Offset))
 }

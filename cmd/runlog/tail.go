@@ -22,7 +22,7 @@ type tailCmd struct {
 	Output string         `short:"o" enum:"text,json" default:"text" help:"text, or json: the events as they were appended, one per line."`
 }
 
-// Run prints events until the run ends. An interrupt also ends the command, without an error.
+// Run prints events until the run ends. An interrupt also ends the command. That is an error only with --no-follow.
 func (c *tailCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case (c.RunID == "") == (c.Thread == ""):
@@ -74,7 +74,6 @@ func (c *tailCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal
 	if err != nil && !c.Follow {
 		return err
 	}
-	end := thread.Cursor
 	if err == nil && len(thread.Runs) == 0 {
 		wait := ""
 		if c.Follow {
@@ -82,12 +81,16 @@ func (c *tailCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal
 		}
 		fmt.Fprintf(t.Err, "thread %s has no run%s\n", cli.OneLine(string(c.Thread)), wait)
 	}
-	if !c.Follow && end == (event.ThreadCursor{}) {
-		return nil
+	records := cl.ThreadTail
+	if !c.Follow {
+		if thread.Cursor == (event.ThreadCursor{}) {
+			return nil
+		}
+		records = cl.ThreadEvents
 	}
-	for rec, err := range cl.ThreadTail(ctx, c.Thread, at) {
+	for rec, err := range records(ctx, c.Thread, at) {
 		if err != nil {
-			if errors.Is(err, context.Canceled) && ctx.Err() != nil {
+			if c.Follow && errors.Is(err, context.Canceled) && ctx.Err() != nil {
 				return nil
 			}
 			return err
@@ -95,9 +98,6 @@ func (c *tailCmd) thread(ctx context.Context, cl *client.Client, t *cli.Terminal
 		print(rec.Record)
 		if err := out.Flush(); err != nil {
 			return err
-		}
-		if !c.Follow && (rec.Cursor.Ordinal > end.Ordinal || rec.Cursor == end) {
-			return nil
 		}
 	}
 	return nil

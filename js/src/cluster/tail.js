@@ -10,7 +10,8 @@ import { runPath, silentMs, threadPath } from "./nodes.js";
 const hiddenPollMs = 2000;
 
 /**
- * tail yields each event after an offset once and in order, through any node. It ends with the run.
+ * tail yields each event after an offset once and in order, through any node. It ends with the run. If it is not live, it ends when it
+ * has yielded all events that the run had at the call.
  * @param {Nodes} nodes
  * @param {string} runId
  * @param {{ after?: number, live?: boolean, signal?: AbortSignal, query?: string }} options `query` has further parameters
@@ -19,13 +20,29 @@ const hiddenPollMs = 2000;
 export async function* tail(nodes, runId, { after, live = true, signal, query = "" }) {
   let next = Number(after ?? -1) + 1; // Last-Event-ID is a text
   const path = () => runPath(runId, `/events?from=${next}${query}`);
-  for await (const { id, event } of connections(nodes, path, live, signal)) {
+  /** The run's tail after the first response that has ended normally. @type {number | undefined} */
+  let end;
+  const isComplete = async () => next >= (end ??= await tailOf(nodes, runId, next, signal));
+  for await (const { id, event } of connections(nodes, path, live ? undefined : isComplete, signal)) {
     const offset = Number(id);
     if (offset < next) continue;
     next = offset + 1;
     yield { offset, event };
     if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR") return;
   }
+}
+
+/**
+ * tailOf returns the tail of a run, and throws if the run is deleted.
+ * @param {Nodes} nodes
+ * @param {string} runId
+ * @param {number} from where the page begins. It is usually the tail, so the page is empty
+ * @param {AbortSignal | undefined} signal
+ * @returns {Promise<number>}
+ */
+async function tailOf(nodes, runId, from, signal) {
+  const page = await nodes.json(runPath(runId, `/events?from=${from}&limit=1&consistency=linearizable`), { signal, patienceMs: Infinity });
+  return page.tail;
 }
 
 /**
@@ -37,21 +54,25 @@ export async function* tail(nodes, runId, { after, live = true, signal, query = 
  */
 export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = true, signal, query = "" }) {
   const path = () => threadPath(threadId, `/events?after=${encodeURIComponent(cursor)}${query}`);
-  for await (const { id, event } of connections(nodes, path, live, signal)) {
+  // A node sends its first events before it looks whether it must stop. Only while it waits for a leader, it sends comments.
+  const isComplete = (/** @type {boolean} */ isEmpty) => isEmpty;
+  for await (const { id, event } of connections(nodes, path, live ? undefined : isComplete, signal)) {
     cursor = id;
     yield { cursor, event };
   }
 }
 
 /**
- * connections yields the events of one connection after the other. It ends if a node has no more events, or with the first
- * connection if that is not live.
+ * connections yields the events of one connection after the other. It ends if a node has no more events, or if the read is complete.
  * @param {Nodes} nodes
  * @param {() => string} path says where the next connection begins
- * @param {boolean} live
+ * @param {((isEmpty: boolean) => boolean | Promise<boolean>) | undefined} isComplete makes a read that is not live. It is asked after each
+ *   response that has ended normally, because older nodes and some proxies also end one in this way when it is cut off. An empty
+ *   response has neither events nor comments
  * @param {AbortSignal | undefined} signal
  */
-async function* connections(nodes, path, live, signal) {
+async function* connections(nodes, path, isComplete, signal) {
+  const live = !isComplete;
   for (let idle = 0; ; idle++) {
     const polls = live && isHidden();
     const stream = await nodes.send(path() + (live && !polls ? "" : "&live=false&consistency=linearizable"), { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity }, async (response, attempt) => {
@@ -61,13 +82,15 @@ async function* connections(nodes, path, live, signal) {
     if (!stream) return; // the run has ended, and there are no more events
     const leaveIfHidden = () => live && !polls && isHidden() && stream.attempt.abort(new Error("the tab is hidden"));
     const unlisten = onVisibilityChange(leaveIfHidden);
+    let isEmpty = true, hasEnded = false;
     try {
       leaveIfHidden();
-      for await (const received of events(stream)) {
+      for await (const received of events(stream, () => (isEmpty = false))) {
         idle = 0;
+        isEmpty = false;
         yield received;
       }
-      if (!live) return;
+      hasEnded = true;
     } catch (error) {
       signal?.throwIfAborted();
       if (error instanceof RunlogError) throw error;
@@ -75,6 +98,7 @@ async function* connections(nodes, path, live, signal) {
       unlisten();
       stream.attempt.release();
     }
+    if (hasEnded && (await isComplete?.(isEmpty))) return;
     if (polls) {
       await untilNextPoll(signal);
       continue;
@@ -93,8 +117,9 @@ function untilNextPoll(signal) {
 /**
  * events reads server-sent events.
  * @param {{ body: import("./lines.js").Bytes, attempt: { abort(why: unknown): void } }} stream
+ * @param {() => void} onComment
  */
-async function* events({ body, attempt }) {
+async function* events({ body, attempt }, onComment) {
   const silent = () => attempt.abort(new Error("the connection is silent"));
   let timer = setTimeout(silent, silentMs);
   let id = "";
@@ -104,6 +129,7 @@ async function* events({ body, attempt }) {
       for (const line of lines) {
         if (line.startsWith("id:")) id = line.slice(3).trim();
         else if (line.startsWith("data:")) yield { id, event: JSON.parse(line.slice(5)) };
+        else if (line.startsWith(":")) onComment();
       }
       timer = setTimeout(silent, silentMs);
     }

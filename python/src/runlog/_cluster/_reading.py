@@ -145,15 +145,27 @@ async def _is_first_answer(nodes: Nodes, run_id: str, thread_id: str) -> bool:
     )
 
 
-async def read_thread_step_records(nodes: Nodes, thread_id: str, patience: float) -> AsyncIterator[Json]:
-    """Yields the step records of all runs of a thread, each with its `runId`."""
-    path, cursor = thread_path(thread_id, "/records"), None
+async def read_thread_step_records(nodes: Nodes, thread_id: str, patience: float) -> list[Json]:
+    """Returns the step records of all runs of a thread, each with its `runId`. A run has all its records, or none."""
+    while True:
+        try:
+            return await _read_thread_pages(nodes, thread_id, patience)
+        except RunlogError as error:
+            if error.code != "run_deleted":  # the next read passes over that run
+                raise
+
+
+async def _read_thread_pages(nodes: Nodes, thread_id: str, patience: float) -> list[Json]:
+    """Raises `run_deleted` if a run is deleted between two pages with its records."""
+    path, cursor, found = thread_path(thread_id, "/records"), None, list[Json]()
     while True:
         page = await nodes.read(path, cursor=cursor, limit=_LARGEST_PAGE, patience=patience)
-        for stored in page["records"]:
-            yield stored
+        if found:  # an older node passes over the rest of a deleted run without an error
+            last = found[-1]
+            await nodes.read(run_path(last["runId"], "/records"), from_=last["offset"] + 1, limit=1, patience=patience)
+        found += page["records"]
         if not (cursor := page.get("cursor")):
-            return
+            return found
 
 
 def members_of(stored: Json) -> Json:

@@ -40,7 +40,7 @@ class Chains:
         """Reads the step records of the thread."""
         await execution.read_branch_runs()
         runs: defaultdict[str, list[Json]] = defaultdict(list)
-        async for stored in read_thread_step_records(
+        for stored in await read_thread_step_records(
             execution.nodes, execution.hold.thread_id, execution.hold.patience
         ):
             record = members_of(stored)
