@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
+from proxy import proxy
 
 import runlog
 from cluster import REPOSITORY, Cluster
-from proxy import proxy
 from runlog._cluster._reading import read_thread_step_records
 
 OLDER_RELEASE = 15  # the last one whose nodes pass over the rest of a deleted run
@@ -49,10 +49,11 @@ async def test_tail_continues_on_another_node(nodes: Cluster) -> None:
 async def test_tail_raises_if_the_run_is_deleted(nodes: Cluster) -> None:
     write_long_run(nodes, "deleted", "deleted")
     async with runlog.Client(nodes.urls) as log:
+        events = aiter(log.tail("deleted", live=False))
+        await anext(events)
+        nodes.http.delete("/v1/runs/deleted").raise_for_status()
         with pytest.raises(runlog.RunlogError) as raised:
-            async for offset, _ in log.tail("deleted", live=False):
-                if offset == 0:
-                    nodes.http.delete("/v1/runs/deleted").raise_for_status()
+            _ = [event async for event in events]
     assert raised.value.code == "run_deleted"
 
 

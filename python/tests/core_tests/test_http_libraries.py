@@ -41,7 +41,8 @@ def test_httpx_sse_yields_only_events(cluster: Cluster, path: str) -> None:
     run_id, _ = start_run(cluster, "Å")
     with connect_sse(cluster.http, "GET", path.format(run_id) + "live=false") as source:
         received = [event.json() for event in source.iter_sse()]
-    assert received and all(received)
+    assert received
+    assert all(received)
 
 
 def test_httpx_sse_yields_no_event_for_a_heartbeat(cluster: Cluster) -> None:
