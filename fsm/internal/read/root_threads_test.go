@@ -178,7 +178,7 @@ func TestCostOfAPageWithoutChildren(t *testing.T) {
 				m.Must(t, machinetest.Append(t, c.Run, machinetest.Finished))
 			}
 		}
-		m.Settle(t) // a flush in the background would allocate
+		m.Settle(t)   // a flush in the background would allocate
 		for range 2 { // in memory, and flushed
 			for _, prefix := range []string{"", "acme:"} {
 				ctx := &countingContext{Context: t.Context()}
