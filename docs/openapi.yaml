@@ -101,7 +101,7 @@ paths:
         - {name: after, in: query, description: The response begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
         - {name: Last-Event-ID, in: header, description: "Only for server-sent events: like after. It replaces after, from and join.", schema: {type: string}}
         - {name: limit, in: query, description: The highest number of events. The default for a page is 1000., schema: {type: integer, minimum: 1, maximum: 10000}}
-        - {name: live, in: query, description: "With false, a stream ends at the tail.", schema: {type: boolean, default: true}}
+        - {name: live, in: query, description: "With false, a stream ends at the tail. It is aborted if it cannot get there.", schema: {type: boolean, default: true}}
         - {name: waitMs, in: query, description: How long an empty page waits for an event., schema: {type: integer, minimum: 0, maximum: 60000, default: 0}}
         - {name: records, in: query, description: "With false, a page leaves out the step records, and has next. They still count for limit, so a page can be empty although more follow.", schema: {type: boolean, default: true}}
         - {name: envelope, in: query, description: "With true, each line or server-sent event is an envelope with the event, its offset, epoch and time.", schema: {type: boolean, default: false}}
@@ -498,6 +498,7 @@ paths:
         it), cleaned_up (a deferred child has started), and child (a call would fail again, because its child is cancelled,
         deleted or cannot be retried). childRunId says that the reason is in that child. Only writers get step and childRunId.
         force also passes later runs that have ended without a step, a child, a tool call or a reply. passedRunIds names them.
+        Behind more than 1,000 such runs, the refusal has that number in the field limit.
         With from, there are also no_such_step and cannot_undo. A refusal that force would pass then has again.names: up to 100
         steps that may run again. again.omitted counts the others.
       requestBody:
@@ -531,7 +532,7 @@ paths:
         - {name: after, in: query, description: The response begins after this offset. Cannot be used together with from., schema: {$ref: "#/components/schemas/Number"}}
         - {name: Last-Event-ID, in: header, description: "Only for server-sent events: like after. It replaces after.", schema: {type: string}}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000}}
-        - {name: live, in: query, description: "With false, a stream ends at the tail.", schema: {type: boolean, default: true}}
+        - {name: live, in: query, description: "With false, a stream ends at the tail. It is aborted if it cannot get there.", schema: {type: boolean, default: true}}
         - {name: prefix, in: query, description: The beginning of the run id., schema: {type: string, maxLength: 256}}
         - $ref: "#/components/parameters/ThreadPrefix"
         - {name: partial, in: query, description: "With true, a page ends after waitMs, even if the node is still passing over hidden changes. Continue at next. Otherwise an empty page has reached the tail.", schema: {type: boolean, default: false}}
@@ -807,7 +808,7 @@ paths:
       parameters:
         - {name: after, in: query, schema: {$ref: "#/components/schemas/ThreadCursor"}}
         - {name: Last-Event-ID, in: header, description: Like after. It replaces after., schema: {$ref: "#/components/schemas/ThreadCursor"}}
-        - {name: live, in: query, description: "With false, the stream ends at the thread's end.", schema: {type: boolean, default: true}}
+        - {name: live, in: query, description: "With false, the stream ends at the thread's end. It is aborted if it cannot get there, or if a run is deleted while it is read.", schema: {type: boolean, default: true}}
         - $ref: "#/components/parameters/AttachmentMark"
         - $ref: "#/components/parameters/MinToken"
         - $ref: "#/components/parameters/Consistency"
@@ -2189,7 +2190,7 @@ paths:
       tags: [packages]
       summary: "The step records of all runs, in the order in which the runs were created. Needs write."
       description: >-
-        The last page has no cursor. A page can be empty.
+        The last page has no cursor. A page can be empty. A cursor inside a deleted run gets 410 run_deleted.
       parameters:
         - {name: cursor, in: query, description: The cursor of the previous page., schema: {type: string}}
         - {name: limit, in: query, description: The highest number of step records., schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
@@ -3334,7 +3335,7 @@ components:
         terminalOffset. offset_conflict has expected, tail. producer_gap has expectedSeq, receivedSeq. producer_fenced
         has producerEpoch, currentProducerEpoch. producer_conflict has seq. too_many_producers has limit. invalid_event
         has index, reason. run_exists has run. thread_busy and run_active have activeRunId. queue_full has limit. not_ready has wait,
-        agent, retryOf. not_retryable has reason, step, childRunId. diverged has offset, stored, replayed, field, hint for common mistakes. lease_held has holder,
+        agent, retryOf. not_retryable has reason, step, childRunId, limit. diverged has offset, stored, replayed, field, hint for common mistakes. lease_held has holder,
         expiresInMs if known. interrupt_not_pending has interruptId, interruptStatus, byRunId, toolCallId. Its interruptStatus is replaced
         if a later run has used the id of the call again, or if runlog.askedBy in the metadata of the decision names another run than
         the one that asked last. too_large has what,
