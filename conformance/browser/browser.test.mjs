@@ -5,15 +5,17 @@ import { chromium } from "playwright-core";
 import { runlog } from "../../js/page.js";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { startAgent, startFront } from "./chat-page.mjs";
-import { launchOptions, small } from "./chromium.mjs";
+import { insecure, launchOptions, small } from "./chromium.mjs";
 
 const words = 40;
 const whole = [...Array(words).keys()].map((n) => n + " ").join("");
 let cluster, front, agent, browser;
 
 before(async () => {
-  cluster = await startCluster();
-  front = await startFront(cluster.urls);
+  const urls = [];
+  front = await startFront(urls);
+  cluster = await startCluster({ flags: ["--origins", new URL(insecure(front.url)).origin] });
+  urls.push(...cluster.urls);
   agent = startAgent(cluster.urls, words);
   browser = await chromium.launch(launchOptions);
 });
@@ -25,7 +27,7 @@ after(async () => {
 const open = async (thread) => {
   const tab = await browser.newPage(small);
   tab.setDefaultTimeout(180_000);
-  await tab.goto(front.url + "?thread=" + thread);
+  await tab.goto(insecure(front.url) + "?thread=" + thread);
   return tab;
 };
 const send = async (tab, text) => {
@@ -67,7 +69,7 @@ test("history, a live answer, a reload and a second tab in the middle of it", as
 test("a message cannot be sent before the conversation is loaded", async () => {
   const tab = await browser.newPage(small);
   await tab.route("**/ticket?*", () => {}); // never answers
-  await tab.goto(front.url + "?thread=early");
+  await tab.goto(insecure(front.url) + "?thread=early");
   assert.ok(await tab.isDisabled("#say button"));
 });
 

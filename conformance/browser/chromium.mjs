@@ -8,10 +8,17 @@ const ofPlaywright = ["AvoidUnnecessaryBeforeUnloadCheckSync", "DestroyProfileOn
 /** These features start hidden processes for each tab, which take about a second of CPU time. */
 const costly = ["WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "WebUIOmniboxFullPopup", "SpareRendererForSitePerProcess"];
 
+/** Chromium finds this name at 127.0.0.1. Its pages are no secure context, as on a phone in the local network. */
+export const insecureHost = "phone.test";
+
+/** insecure returns the address at which Chromium reaches a local server as `insecureHost`. @param {string} url */
+export const insecure = (url) => url.replace("//127.0.0.1", `//${insecureHost}`);
+
 /** The options of `chromium.launch`. The browser can reach only this machine. */
 export const launchOptions = {
   executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-  args: ["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", `--disable-features=${[...ofPlaywright, ...costly]}`],
+  args: ["--disable-gpu", "--disable-quic", "--no-proxy-server", `--host-resolver-rules=MAP ${insecureHost} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`,
+    `--disable-features=${[...ofPlaywright, ...costly]}`],
 };
 
 /** The options of a session that has little to draw. Without a GPU, each frame takes CPU time. */

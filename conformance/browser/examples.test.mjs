@@ -6,7 +6,7 @@ import { after, afterEach, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { freePorts, startCluster, until } from "../../js/tests/stage.js";
-import { launchOptions, setHidden, small } from "./chromium.mjs";
+import { insecure, insecureHost, launchOptions, setHidden, small } from "./chromium.mjs";
 import { newPace } from "./pace.mjs";
 
 let cluster, secure, browser;
@@ -40,13 +40,15 @@ function exists(pid) {
 async function start(example, port, key) {
   const access = key && { RUNLOG: secure.urls.join(","), RUNLOG_KEY: key, NODE_EXTRA_CA_CERTS: secure.ca };
   const pace = newPace(cluster.dir);
-  const env = { ...process.env, RUNLOG: cluster.urls.join(","), PORT: port, ...pace.env, ...access };
+  const env = { ...process.env, RUNLOG: cluster.urls.join(","), PORT: port, __VITE_ADDITIONAL_SERVER_ALLOWED_HOSTS: insecureHost, ...pace.env, ...access };
   const command = installed.has(example) ? ["start", "--ignore-scripts"] : ["start"];
   installed.add(example);
   const npm = spawn("npm", command, { cwd: folderOf(example), env, stdio: ["ignore", "ignore", "inherit"], detached: true });
   groups.add(npm.pid);
   const server = {
     url: `http://127.0.0.1:${port}`,
+    // The secure cluster accepts all origins, so its pages are opened as on a phone.
+    page: key ? insecure(`http://127.0.0.1:${port}`) : `http://127.0.0.1:${port}`,
     // hold stops the next answer after its beginning.
     hold: () => pace.hold({ words: 12 }),
     proceed: pace.proceed,
@@ -106,7 +108,7 @@ function scenes(example) {
   async function open(server, thread, prepare = () => {}) {
     const tab = await session.newPage();
     await prepare(tab);
-    await tab.goto(`${server.url}/?thread=${thread}`);
+    await tab.goto(`${server.page}/?thread=${thread}`);
     await tab.getByRole("textbox", { name: "Message" }).waitFor();
     return tab;
   }

@@ -7,21 +7,23 @@ import { test } from "node:test";
 import { chromium } from "playwright-core";
 import { firstBlock, repository } from "../../js/tests/manual.js";
 import { kill, startCluster } from "../../js/tests/stage.js";
-import { launchOptions, setHidden, small } from "./chromium.mjs";
+import { insecure, launchOptions, setHidden, small } from "./chromium.mjs";
 
 test("the chat of the manual has a queue and an approval", async (t) => {
-  const cluster = await startCluster({ single: true });
-  t.after(() => cluster.stop());
   const block = (language) => firstBlock("docs/howto/chat.md", language, cluster.urls);
   const server = createServer((_, answer) => answer.setHeader("Content-Type", "text/html").end(block("html")));
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
+  const origin = insecure(`http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`);
+  const cluster = await startCluster({ single: true, flags: ["--origins", origin] });
+  t.after(() => cluster.stop());
   const browser = await chromium.launch(launchOptions);
   t.after(() => browser.close());
   const context = await browser.newContext(small), page = await context.newPage(), errors = [];
   context.setDefaultTimeout(120_000);
   page.on("pageerror", (error) => errors.push(error));
-  await page.goto(`http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`);
+  await page.goto(origin);
+  assert.equal(await page.evaluate(() => isSecureContext), false);
   const shows = (text) => page.getByText(text).waitFor();
   const send = async (text) => {
     await page.fill("#text", text);

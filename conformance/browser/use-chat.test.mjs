@@ -8,7 +8,7 @@ import { after, afterEach, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { freePorts, startCluster, until } from "../../js/tests/stage.js";
-import { launchOptions, small } from "./chromium.mjs";
+import { insecure, insecureHost, launchOptions, small } from "./chromium.mjs";
 import { newPace } from "./pace.mjs";
 import { startProviders } from "./providers.mjs";
 
@@ -50,7 +50,8 @@ async function start(copy, settings) {
   const [port, nodes] = [await freePorts(), await freePorts()];
   const pace = newPace(secure.dir);
   const inherited = Object.entries(process.env).filter(([name]) => !/^(ANTHROPIC|OPENAI|RUNLOG|MODEL|NODE_TEST)/.test(name));
-  const env = { ...Object.fromEntries(inherited), PATH: `${dirname(secure.binary)}:${process.env.PATH}`, PORT: `${port}`, RUNLOG_HTTP_PORT: `${nodes}`, RUNLOG_RAFT_PORT: `${nodes + 3}`, ...pace.env, ...settings };
+  const url = insecure(`http://127.0.0.1:${port}`), asOnPhone = { RUNLOG_ORIGINS: url, __VITE_ADDITIONAL_SERVER_ALLOWED_HOSTS: insecureHost };
+  const env = { ...Object.fromEntries(inherited), ...asOnPhone, PATH: `${dirname(secure.binary)}:${process.env.PATH}`, PORT: `${port}`, RUNLOG_HTTP_PORT: `${nodes}`, RUNLOG_RAFT_PORT: `${nodes + 3}`, ...pace.env, ...settings };
   const npm = spawn("npm", ["start"], { cwd: copy, env, stdio: ["ignore", "pipe", "inherit"], detached: true });
   const group = /** @type {number} */ (npm.pid);
   process.once("exit", () => exists(group) && process.kill(-group, "SIGKILL"));
@@ -61,7 +62,7 @@ async function start(copy, settings) {
   await until("the example", () => printed("Open ").length > 0 || npm.exitCode !== null);
   assert.equal(npm.exitCode, null, "npm start has ended");
   return {
-    url: `http://127.0.0.1:${port}`,
+    url,
     printed,
     pace,
     /**
@@ -273,6 +274,7 @@ function inCopy(provider, key, settings) {
     const tab = await session.newPage();
     await tab.goto(`${url}/?thread=${thread}`);
     await tab.getByRole("textbox", { name: "Message" }).waitFor();
+    assert.equal(await tab.evaluate(() => isSecureContext), false);
     return tab;
   }
 

@@ -4,6 +4,7 @@ const thread = "/v1/threads/" + encodeURIComponent(threadId);
 const [log, queue, questions, problem, say, text, halt] = ["log", "queue", "questions", "problem", "say", "text", "halt"].map((id) => document.getElementById(id));
 
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
+const newId = () => crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
 
 let ticket; // the server gives the page access to this conversation
 
@@ -47,7 +48,7 @@ function question({ id, message }) {
   const box = Object.assign(document.createElement("p"), { id: "q-" + id, textContent: message + " " });
   for (const [label, approved] of [["Approve", true], ["Refuse", false]]) {
     const button = box.appendChild(Object.assign(document.createElement("button"), { textContent: label }));
-    button.onclick = () => start(crypto.randomUUID(), "reject", { resume: [{ interruptId: id, status: "resolved", payload: { approved } }] });
+    button.onclick = () => start(newId(), "reject", { resume: [{ interruptId: id, status: "resolved", payload: { approved } }] });
   }
   return box;
 }
@@ -170,7 +171,7 @@ send();
 say.onsubmit = (event) => {
   event.preventDefault();
   if (!text.value) return;
-  outbox.push({ id: crypto.randomUUID(), role: "user", content: text.value });
+  outbox.push({ id: newId(), role: "user", content: text.value });
   save();
   showQueue();
   say.reset();

@@ -3,6 +3,9 @@ import { useEffect, useState } from "react";
 
 export type Said = { id: string; role: "user"; content: string };
 
+/** `crypto.randomUUID` needs HTTPS. */
+const newId = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
+
 /** What waits in a thread. `turn` has the messages of the last run that has had its turn since the page was loaded. */
 type Waiting = { queued: Said[]; turn: Said[]; hasQuestion: boolean };
 
@@ -40,7 +43,7 @@ export function useQueue(log: PageClient, threadId: string) {
   }, [log, threadId, next]);
 
   function say(content: string) {
-    const said: Said = { id: crypto.randomUUID(), role: "user", content };
+    const said: Said = { id: newId(), role: "user", content };
     setOutbox((before) => [...before, said]);
   }
   return { turn: waiting?.turn, queued: [...(waiting?.queued ?? []), ...outbox], say, error };

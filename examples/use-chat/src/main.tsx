@@ -6,7 +6,7 @@ import { Chat } from "./chat";
 import "./chat.css";
 
 // The address names the conversation. So a reload and a second tab show the same one.
-const threadId = new URLSearchParams(location.search).get("thread") || crypto.randomUUID();
+const threadId = new URLSearchParams(location.search).get("thread") || crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
 history.replaceState(null, "", `?${new URLSearchParams({ thread: threadId })}`);
 
 /** newTicket gets access to this conversation. The client calls it again when the last ticket has expired. */

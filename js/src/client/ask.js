@@ -3,6 +3,8 @@ import { claimsLevel, endingsLevel, jobsLevel } from "../cluster/level.js";
 import { isTransient } from "../cluster/nodes.js";
 import { hasCode } from "../error.js";
 import { flagOf, limitOf, priorityOf, retentionOf, timeOfDate, timeoutOf, wrong } from "../options/checks.js";
+import { digest } from "../platform/digest.js";
+import { hasSecureRandom, randomUUID } from "../platform/random.js";
 import { warnOfEmptied } from "../values.js";
 import { warnOnce } from "../warnings.js";
 import { agentOf, isDeclared } from "./agents.js";
@@ -20,7 +22,7 @@ const queueing = ["enqueue", "interrupt"];
  * @param {AskOptions} options
  */
 export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, input, { key: given, signal, ...options }) {
-  const key = keyOf(given);
+  const chosenKey = keyOf(given);
   if (isDeclared(input)) throw new TypeError("runlog: give the agent as an option, as in ask(input, { agent })");
   warnOfEmptied("the input of ask", input);
   const attachments = attachmentsOf(input);
@@ -34,6 +36,7 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
   if (queueing.includes(options.onBusy ?? "")) needs.push(`onBusy: "${options.onBusy}"`);
   if (needs.length > 0) await level.need(claimsLevel, `the option ${needs[0]}`, signal);
   const named = tenant.sent({ ...options, ...waiting, timeoutMs, retainMs, keepWaiting, priority });
+  const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(named.threadId ?? input));
   named.runId ??= await tenant.newRun(options.threadId, key, signal);
   if (attachments.length > 0) await copiesOf(nodes).sends(named.threadId, attachments.map(({ base64 }) => base64));
   const { runId, threadId } = await nodes.json("/v1/runs", {
@@ -56,13 +59,20 @@ export function askAsAllowed(log, input, options) {
   });
 }
 
-/** keyOf returns the idempotency key of a request. `null` means absent. @param {any} key */
+/** keyOf returns the idempotency key that the caller has chosen. `null` means absent. @param {any} key */
 function keyOf(key) {
   if (key === "") warnOnce("the key of ask is empty, so a repeated call creates another run");
-  if (key === undefined || key === null || key === "") return crypto.randomUUID();
+  if (key === undefined || key === null || key === "") return undefined;
   if (Number.isNaN(key) || typeof key === "function" || /^\[object \w+\]$/.test(String(key))) throw wrong("key", "a string", key); // all calls would share one run
   return String(key);
 }
+
+/**
+ * weakKey returns a key without a secure source of random numbers. The id of the run follows from its key, and a repeated key
+ * returns that run. So the key also depends on the request: another user who draws or predicts the same numbers gets another run.
+ * @param {string | object} subject the id of the thread, or the input of a run that begins its own thread
+ */
+const weakKey = (subject) => digest(JSON.stringify([randomUUID(), subject]));
 
 /**
  * waitingOf returns the members that say for which host and for how long a run waits. `null` means absent.

@@ -4,6 +4,7 @@ import { RunlogError, fallback } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { settlesWithin, unlessAborted } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
+import { randomHex } from "../platform/random.js";
 import { readRun, threadPath } from "./nodes.js";
 import { follow, tail } from "./tail.js";
 /** @import { Init, Nodes } from "../types.js" */
@@ -30,7 +31,7 @@ class Copies {
   #threads = new Map();
   /** The size of all copies. */
   #chars = 0;
-  #mark = Array.from(crypto.getRandomValues(new Uint8Array(10)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  #mark = randomHex(10);
   /** Asks for marks. */
   query = `&attachmentMark=${this.#mark}`;
 
@@ -68,8 +69,7 @@ class Copies {
   async sends(threadId, attachments) {
     const copy = this.#threads.get(threadId ?? "");
     for (const text of attachments) {
-      // A page without HTTPS cannot compute a digest.
-      if (copy && text.length >= attachmentChars) await digest(text).then((name) => copy.keep(name, text), () => {});
+      if (copy && text.length >= attachmentChars) copy.keep(await digest(text), text);
     }
   }
 

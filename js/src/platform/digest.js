@@ -1,3 +1,6 @@
+import { hexOf } from "./hex.js";
+import { sha256 } from "./sha256.js";
+
 /** In Node.js, Web Crypto hands each hash to another thread, which takes far longer than the hash. */
 const nodeCrypto = /** @type {any} */ (globalThis).process?.getBuiltinModule?.("node:crypto");
 
@@ -7,6 +10,7 @@ const nodeCrypto = /** @type {any} */ (globalThis).process?.getBuiltinModule?.("
  */
 export async function digest(text) {
   if (nodeCrypto?.hash) return /** @type {string} */ (nodeCrypto.hash("sha256", text)).slice(0, 32);
-  const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));
-  return Array.from(new Uint8Array(hash, 0, 16), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  const bytes = new TextEncoder().encode(text);
+  const hash = globalThis.crypto?.subtle ? new Uint8Array(await crypto.subtle.digest("SHA-256", bytes)) : sha256(bytes);
+  return hexOf(hash.subarray(0, 16));
 }
