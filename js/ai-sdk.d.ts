@@ -55,10 +55,17 @@ export declare function fromUIMessages(messages: readonly UIMessage[]): import("
  */
 export declare function toModelMessages(history: Conversation, options?: { tools?: ToolSet; allowUntrustedInstructions?: boolean }): Promise<ModelMessage[]>;
 
-/** A `Chat`, or what `useChat` returns. */
+/** A `Chat`, or what React's `useChat` returns. */
 export interface WatchedChat {
   readonly id: string;
   readonly messages: readonly unknown[];
+  resumeStream(): Promise<void>;
+}
+
+/** What Vue's `useChat` returns. Its fields are refs. */
+export interface WatchedVueChat {
+  readonly id: { readonly value: string };
+  readonly messages: { value: readonly unknown[] };
   resumeStream(): Promise<void>;
 }
 
@@ -90,9 +97,9 @@ export interface RunlogTransport {
    * When the agent takes a message from its inbox, the answer so far ends with the finish reason `interrupted`. The rest of
    * the run is the answer to that message. The text of `*_CHUNK` events appears only when the run has ended.
    */
-  watch(chat: WatchedChat, options?: WatchOptions): () => void;
+  watch(chat: WatchedChat | WatchedVueChat, options?: WatchOptions): () => void;
   /** Puts the next `turns` older turns before the messages of a watched chat. Resolves to whether there are more. */
-  loadOlder(chat: { id: string }): Promise<boolean>;
+  loadOlder(chat: Pick<WatchedChat | WatchedVueChat, "id">): Promise<boolean>;
 }
 
 /**

@@ -10,6 +10,7 @@
 import { checkCount, timeoutOf } from "../options/checks.js";
 import { checkOptions, warnOfOptions } from "../options/names.js";
 import { Conversation } from "./conversation.js";
+import { idOf, watchedChat } from "./watched-chat.js";
 import { Watcher } from "./watcher.js";
 
 /**
@@ -31,18 +32,17 @@ export function chatTransport(log, ...extra) {
     resumeStreamIsReplay: true,
     sendMessages: async (/** @type {any} */ request) => conversationOf(request.chatId).send(request),
     reconnectToStream: async (/** @type {any} */ { chatId, abortSignal }) => conversationOf(chatId).resume(abortSignal),
-    watch(/** @type {any} */ chat, /** @type {import("../../ai-sdk.js").WatchOptions} */ options = {}) {
-      if (typeof chat?.id !== "string" || !chat.resumeStream) throw new TypeError("watch: give a Chat, or what useChat returns");
-      const checked = checkOptions("watch", options);
+    watch(/** @type {unknown} */ given, /** @type {import("../../ai-sdk.js").WatchOptions} */ options = {}) {
+      const chat = watchedChat(given), checked = checkOptions("watch", options);
       if (checked.turns !== undefined) checkCount("turns", checked.turns);
       const watcher = new Watcher(log, conversationOf(chat.id), chat, { ...checked, waitMs: timeoutOf("waitMs", checked.waitMs) });
       return () => watcher.stop();
     },
-    async loadOlder(/** @type {{ id: string }} */ chat) {
-      const [watcher] = conversations.get(chat?.id)?.watchers ?? [];
+    async loadOlder(/** @type {unknown} */ chat) {
+      const id = idOf(chat), [watcher] = conversations.get(id)?.watchers ?? [];
       if (!watcher) throw new TypeError("loadOlder: give a chat that is watched");
       await watcher.loadOlder();
-      return conversationOf(chat.id).loaded.hasOlder;
+      return conversationOf(id).loaded.hasOlder;
     },
   };
 }

@@ -49,7 +49,7 @@ export class Watcher {
   /**
    * @param {Client} log
    * @param {import("./conversation.js").Conversation} conversation
-   * @param {any} chat a Chat, or what `useChat` returns. Only its functions are up to date
+   * @param {import("./watched-chat.js").WatchedChat} chat
    * @param {import("../../ai-sdk.js").WatchOptions} options
    */
   constructor(log, conversation, chat, { onError = console.error, onQueue, onOlder, turns, waitMs }) {
@@ -152,7 +152,7 @@ export class Watcher {
       const failure = isFirst && !request ? await this.#failureOf(run) : undefined;
       if (this.#stop.signal.aborted) return thread.cursor;
       if (conversation.version !== version) continue;
-      if (this.#outageAt === version) this.#chat.clearError?.();
+      if (this.#outageAt === version) this.#chat.clearError();
       this.#outageAt = undefined;
       this.#report(thread);
       update?.();
@@ -267,8 +267,7 @@ export class Watcher {
       this.hasLoaded = true;
       return this.given.show(logged, edits);
     };
-    if (this.#chat.setMessages) this.#chat.setMessages(withEdits);
-    else this.#chat.messages = withEdits(this.#chat.messages);
+    this.#chat.setMessages(withEdits);
     const { hasOlder } = this.#conversation.loaded;
     if (hasOlder !== this.#hadOlder) this.#onOlder?.(hasOlder);
     this.#hadOlder = hasOlder;

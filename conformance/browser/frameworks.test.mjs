@@ -1,0 +1,185 @@
+// The components for Vue and Svelte in docs/howto/ai-sdk.md, in a real browser and on an origin that is not secure.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { after, afterEach, describe, test } from "node:test";
+import { stepCountIs, streamText, tool } from "ai";
+import { build } from "esbuild";
+import { chromium } from "playwright-core";
+import { compile, compileModule } from "svelte/compiler";
+import { compileScript, parse } from "vue/compiler-sfc";
+import { z } from "zod";
+import { invoke } from "../../js/ai-sdk.js";
+import { runlog } from "../../js/index.js";
+import { install } from "../../js/tests/installed.js";
+import { blocksOf } from "../../js/tests/manual.js";
+import { startCluster, until } from "../../js/tests/stage.js";
+import { insecure, launchOptions, small } from "./chromium.mjs";
+
+/** Each `main` defines `show(threadId)`, which replaces the component as a router does. */
+const frameworks = {
+  vue: {
+    compile: (source) => compileScript(parse(source).descriptor, { id: "chat", inlineTemplate: true }).content,
+    main: `import { createApp, h, ref } from "vue";
+      import Chat from "./component.js";
+      const shown = ref();
+      createApp(() => shown.value && h(Chat, { threadId: shown.value, key: shown.value })).mount("main");
+      window.show = (threadId) => void (shown.value = threadId);`,
+  },
+  svelte: {
+    compile: (source) => compile(source, { filename: "Chat.svelte" }).js.code,
+    main: `import { mount, unmount } from "svelte";
+      import Chat from "./component.js";
+      let shown;
+      window.show = (threadId) => {
+        if (shown) unmount(shown);
+        shown = mount(Chat, { target: document.querySelector("main"), props: { threadId } });
+      };`,
+  },
+};
+
+const bundles = new Map();
+const server = createServer((request, response) => {
+  const [, name, threadId] = request.url.split("/");
+  if (!threadId) return response.setHeader("Content-Type", "text/javascript").end(bundles.get(name));
+  response.setHeader("Content-Type", "text/html").end(`<main></main><script src="/${name}"></script><script>show("${threadId}")</script>`);
+});
+await once(server.listen(0, "127.0.0.1"), "listening");
+const origin = insecure(`http://127.0.0.1:${server.address().port}`);
+const cluster = await startCluster({ single: true, flags: ["--origins", origin] }), log = runlog(cluster.urls);
+const blocks = blocksOf("docs/howto/ai-sdk.md", cluster.urls), { dir } = install(import.meta.dirname);
+writeFileSync(join(dir, "transport.js"), blocks.find(({ code }) => code.startsWith("// transport.js")).code);
+for (const [name, framework] of Object.entries(frameworks)) {
+  writeFileSync(join(dir, "component.js"), framework.compile(blocks.find(({ language }) => language === name).code));
+  const { outputFiles: [{ text }] } = await build({
+    stdin: { contents: framework.main, resolveDir: dir }, bundle: true, write: false, conditions: ["svelte"],
+    plugins: [{ name: "runes", setup: (bundler) => bundler.onLoad({ filter: /\.svelte\.js$/ }, compileRunes) }],
+  });
+  bundles.set(name, text);
+}
+
+/** The SDK for Svelte is published with its runes. */
+function compileRunes({ path }) {
+  return { contents: compileModule(readFileSync(path, "utf8"), { filename: path }).js.code };
+}
+
+/** The requests of the model that no test has taken yet, and the orders that were refunded. */
+const requests = [], refunds = [];
+const model = {
+  specificationVersion: "v3", provider: "test", modelId: "test", supportedUrls: {},
+  doStream: async ({ prompt }) => ({ stream: new ReadableStream({ start: (out) => void requests.push(modelRequest(prompt, out)) }) }),
+};
+const tools = { refund: tool({ inputSchema: z.object({ order: z.number() }), needsApproval: true, execute: ({ order }) => (refunds.push(order), "refunded") }) };
+void log.serve((run) => invoke(run, streamText, { model, tools, stopWhen: stepCountIs(5) }));
+
+function modelRequest(prompt, out) {
+  const id = crypto.randomUUID();
+  function finish(unified, ...parts) {
+    for (const part of [...parts, { type: "finish", finishReason: { unified }, usage: { inputTokens: {}, outputTokens: {} } }]) out.enqueue(part);
+    out.close();
+  }
+  return {
+    roles: prompt.map(({ role }) => role),
+    begin: (delta) => [{ type: "text-start", id }, { type: "text-delta", id, delta }].forEach((part) => out.enqueue(part)),
+    end: (delta) => finish("stop", { type: "text-delta", id, delta }, { type: "text-end", id }),
+    refund: (order) => finish("tool-calls", { type: "tool-call", toolCallId: id, toolName: "refund", input: JSON.stringify({ order }) }),
+  };
+}
+
+const nextRequest = () => until("a request of the model", () => requests.shift());
+
+const browser = await chromium.launch(launchOptions), session = await browser.newContext(small), errors = [];
+session.setDefaultTimeout(120_000);
+session.on("weberror", (thrown) => errors.push(String(thrown.error())));
+session.on("console", (message) => message.type() === "error" && !message.text().startsWith("Failed to load") && errors.push(message.text()));
+afterEach(async () => {
+  await Promise.all(session.pages().map((tab) => tab.close()));
+  assert.deepEqual(errors.splice(0), []);
+});
+after(async () => {
+  await browser.close();
+  await log.close();
+  server.close();
+  await cluster.stop();
+});
+
+const press = (tab, name) => tab.getByRole("button", { name }).click();
+
+/** shows waits until a tab has these messages, without the texts of their buttons. */
+async function shows(tab, ...wanted) {
+  const lines = () => tab.locator("article").evaluateAll((all) => all.map((message) => [...message.querySelectorAll("span")].map((part) => part.textContent).join("|")));
+  await until("the messages", async () => JSON.stringify(await lines()) === JSON.stringify(wanted)).catch(async () => assert.deepEqual(await lines(), wanted));
+}
+
+/** say sends a message, and returns the request that the model gets. */
+async function say(tab, text) {
+  await tab.getByRole("textbox").fill(text);
+  await tab.getByRole("textbox").press("Enter");
+  return nextRequest();
+}
+
+for (const name of Object.keys(frameworks)) {
+  describe(name, () => {
+    async function open(thread) {
+      const tab = await session.newPage();
+      await tab.goto(`${origin}/${name}/${name}-${thread}`);
+      assert.equal(await tab.evaluate(() => isSecureContext), false);
+      return tab;
+    }
+
+    test("a reload and a second tab resume the reply, and then show the history", async () => {
+      const first = await open("reload"), request = await say(first, "Hello");
+      request.begin("Good");
+      await shows(first, "Hello", "Good");
+      await first.reload();
+      const second = await open("reload");
+      for (const tab of [first, second]) await shows(tab, "Hello", "Good");
+      request.end(" morning");
+      for (const tab of [first, second]) await shows(tab, "Hello", "Good morning");
+      await first.reload();
+      await shows(first, "Hello", "Good morning");
+
+      const next = await say(first, "Bye");
+      assert.deepEqual(next.roles, ["user", "assistant", "user"]);
+      next.begin("See");
+      next.end(" you");
+      for (const tab of [first, second]) await shows(tab, "Hello", "Good morning", "Bye", "See you");
+    });
+
+    test("an approval request survives a reload, and the tool runs only after the approval", async () => {
+      const tab = await open("approval");
+      (await say(tab, "Refund 7")).refund(7);
+      await press(tab, "Deny");
+      (await nextRequest()).refund(8);
+      await tab.getByText('{"order":8}').waitFor();
+      await tab.reload();
+      await tab.getByText('{"order":8}').waitFor();
+      assert.deepEqual(refunds, []);
+      await press(tab, "Approve");
+      const request = await nextRequest();
+      request.begin("Paid");
+      await shows(tab, "Refund 7", "Paid");
+      await tab.reload();
+      request.end(" back");
+      await shows(tab, "Refund 7", "Paid back");
+      assert.deepEqual(refunds.splice(0), [8]);
+    });
+
+    test("a reply goes on while the user is in another chat, and Stop cancels it", async () => {
+      const tab = await open("left"), threadId = `${name}-left`, request = await say(tab, "Report");
+      request.begin("Part 1");
+      await shows(tab, "Report", "Part 1");
+      await tab.evaluate((id) => window.show(id), `${name}-other`);
+      await shows(tab);
+      await tab.evaluate((id) => window.show(id), threadId);
+      await shows(tab, "Report", "Part 1");
+      const { activeRun } = await log.thread(threadId);
+      assert.ok(!activeRun.cancelRequested);
+      await press(tab, "Stop");
+      await until("the cancel", async () => (await log.run(activeRun.runId)).status === "cancelled");
+      await shows(tab, "Report", "Part 1");
+    });
+  });
+}
