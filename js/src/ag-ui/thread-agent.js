@@ -46,8 +46,8 @@ export class ThreadAgent extends HttpAgent {
       this._asked = log.submit(input, { key: input.runId, threadId, shownRunId }); // without the signal, because a cancel needs the id
       const { runId } = await this._asked;
       this.shownRunId = runId; // the page has its message, even if the user stops before the first event
-      await waitForTurn(log, threadId, runId, signal);
-      return log.connect(input, { scope: "branch", signal });
+      const { skipped, takenBy } = (await waitForTurn(log, threadId, runId, signal)) ?? {};
+      return skipped && !takenBy ? cancelledInQueue(log, input, runId, signal) : log.connect(input, { scope: "branch", signal });
     });
   }
 
@@ -76,17 +76,39 @@ function eventsOf({ maxEnforcedEntries }, input, respond) {
 }
 
 /**
- * waitForTurn resolves when a run is not in the queue of its thread.
+ * waitForTurn resolves with a run when it is not in the queue of its thread.
  * @param {PageClient} log
  * @param {string} threadId
  * @param {string} runId
  * @param {AbortSignal} signal
  */
 async function waitForTurn(log, threadId, runId, signal) {
-  const { cursor, queued } = await log.thread(threadId, { signal });
-  if (!queued?.some((run) => run.runId === runId)) return;
+  const { cursor, queued, runs } = await log.thread(threadId, { signal }), isOwn = (/** @type {{ runId: string }} */ run) => run.runId === runId;
+  if (!queued?.some(isOwn)) return runs.find(isOwn);
   for await (const { event } of log.follow(threadId, { after: cursor, signal })) {
     if (!event.type.startsWith("RUN_") && event.name !== "runlog.queued") continue;
-    if ((await log.run(runId, { signal }))?.wait?.for !== "thread") return;
+    const run = await log.run(runId, { signal });
+    if (run?.wait?.for !== "thread") return run;
   }
+}
+
+/**
+ * cancelledInQueue returns the events of a run that has had no turn. The reply in progress belongs to another tab, so the client
+ * does not join it. The client loses the user messages of the run, because its next request would send them again.
+ * @param {PageClient} log
+ * @param {RunAgentInput} input
+ * @param {string} runId
+ * @param {AbortSignal} signal
+ */
+async function cancelledInQueue(log, { threadId, messages }, runId, signal) {
+  const sent = new Set();
+  for await (const { event } of log.tail(runId, { live: false, signal })) {
+    for (const { id, role } of event.input?.messages ?? []) if (role === "user") sent.add(id);
+  }
+  const events = [
+    { type: "RUN_STARTED", threadId, runId },
+    { type: "MESSAGES_SNAPSHOT", messages: messages.filter(({ id }) => !sent.has(id)) },
+    { type: "RUN_FINISHED", threadId, runId, outcome: { type: "cancelled" } },
+  ];
+  return new Response(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(""), { headers: { "Content-Type": "text/event-stream" } });
 }
