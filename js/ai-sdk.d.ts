@@ -113,8 +113,8 @@ export declare function chatTransport<Message extends UIMessage = UIMessage>(log
 export interface HidingOptions {
   sendReasoning?: boolean;
   sendSources?: boolean;
-  /** Returns the text for a failed tool or answer. It gets an `Error` with the stored text, also at each resume. */
-  onError?: (error: unknown) => string;
+  /** Returns the text for a failed tool or answer. It gets an `Error` with the stored text, also at each resume. Only a failed run has a `code`, such as that of a `PublicError`. */
+  onError?: (error: Error & { code?: string }) => string;
   /** Replaces the text of a tool's exception. The default is `true` with `onError`. */
   redactToolErrors?: boolean;
 }

@@ -103,6 +103,15 @@ export declare class RunlogError extends Error {
 }
 
 /**
+ * An error for the readers of a run. If it ends the agent, RUN_ERROR has its `message` and its `code` in place of "The agent failed.".
+ * It also counts as the `cause` of another error, and in an uncaught step or child. The outermost one wins. Its own `cause` stays private.
+ */
+export declare class PublicError extends Error {
+  constructor(code: string, message: string, options?: { cause?: unknown });
+  readonly code: string;
+}
+
+/**
  * What a step or a child has thrown, made from its record. It is the same on each host, so it has the thrown class only if that is
  * built in, such as TypeError. Decide by `name`, `code` or `status`. Other members stay if they are numbers, booleans or short texts.
  */

@@ -25,6 +25,8 @@ type cause struct {
 	Marks   []string `json:"is,omitempty"` // see markOf
 	// Refusal is a text of runlog itself, so readers may see it.
 	Refusal string `json:"refusal,omitempty"`
+	// Public is what the program has chosen to tell readers.
+	Public *publicText `json:"public,omitempty"`
 }
 
 // marksMember is the name of cause.Marks in JSON.
@@ -41,7 +43,7 @@ func causeOf(tree []error) cause {
 			break
 		}
 	}
-	c := cause{Name: clipped(typeOf(named)), Message: clipped(tree[0].Error()), Marks: marksOf(tree)}
+	c := cause{Name: clipped(typeOf(named)), Message: clipped(tree[0].Error()), Marks: marksOf(tree), Public: publicIn(tree)}
 	for _, e := range slices.Backward(tree) {
 		if limit, ok := e.(*event.TooLarge); ok {
 			c.Refusal = clipped(limit.Error())

@@ -110,14 +110,17 @@ func (r record) failed(isTool bool) *Error {
 	return e
 }
 
-// causeWith returns the stored cause with other marks.
-func (e *Error) causeWith(marks []string) json.RawMessage {
+// causeWith returns the stored cause with the marks and the public text of the error that wraps e.
+func (e *Error) causeWith(outer cause) json.RawMessage {
 	var all map[string]json.RawMessage
 	if json.Unmarshal([]byte(e.stored), &all) != nil { // the program has made this Error itself
-		return cause{Name: cmp.Or(clipped(e.Cause.Name), "Error"), Message: clipped(cmp.Or(e.Cause.Message, e.Text)), Marks: marks}.encode()
+		return cause{Name: cmp.Or(clipped(e.Cause.Name), "Error"), Message: clipped(cmp.Or(e.Cause.Message, e.Text)), Marks: outer.Marks, Public: outer.Public}.encode()
 	}
-	if len(marks) > 0 {
-		all[marksMember] = encode(marks).Raw
+	if len(outer.Marks) > 0 {
+		all[marksMember] = encode(outer.Marks).Raw
+	}
+	if outer.Public != nil {
+		all[publicField] = encode(outer.Public).Raw
 	}
 	return encode(all).Raw
 }

@@ -248,6 +248,9 @@ func (x *execution) fail(e event.RunError, why error, notes []note) error {
 	x.awaitFunctionsBefore(x.writer.ctx, event.StatusFailed)
 	f := failureOf(why)
 	e.Message = cmp.Or(f.refusal(), e.Message)
+	if public := f.own.Public; public != nil {
+		e.Code, e.Message = public.Code, public.Message
+	}
 	if f.outdated != "" {
 		e.Code, e.Message = "interrupt_outdated", f.outdated.Error()
 	}

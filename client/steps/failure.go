@@ -70,7 +70,7 @@ func (f failure) refusal() string {
 func (f failure) ofStep(r record) record {
 	r.Error, r.Stack, r.Cause, r.By = &f.text, f.stack, f.own.encode(), f.by
 	if f.inner != nil {
-		r.Cause, r.Code, r.RunID = f.inner.causeWith(f.own.Marks), f.inner.Code, f.inner.RunID
+		r.Cause, r.Code, r.RunID = f.inner.causeWith(f.own), f.inner.Code, f.inner.RunID
 	}
 	return r
 }
@@ -86,7 +86,7 @@ type agentFailure struct {
 func (f failure) ofAgent() record {
 	r := record{Failure: &agentFailure{cause: f.own, Stack: f.stack}, By: f.by}
 	if f.inner != nil {
-		r.Failure.Inner = f.inner.causeWith(f.own.Marks)
+		r.Failure.Inner = f.inner.causeWith(f.own)
 		if f.own.Code == nil && f.inner.Code != "" {
 			r.Failure.Code = f.inner.Code
 		}

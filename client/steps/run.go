@@ -53,6 +53,7 @@ func Run(ctx context.Context, h *client.Handle, agent func(context.Context) erro
 //   - nil: it has finished, or it waits for the answer to an [Interrupt].
 //   - the agent's error: it has failed with the code agent_failed. Only writers get the text of the error; see
 //     [client.Client.Steps]. A panic or a runtime.Goexit in the agent's goroutine counts as an error.
+//     A [PublicError] gives readers its own text and code.
 //   - [ErrTooManyTakeovers], [ErrInterruptOutdated], [client.ErrCallInDoubt], or [ErrDiverged] without ErrReleased: it has failed.
 //   - [client.ErrCancelRequested]: somebody has cancelled it.
 //   - [client.ErrRunTimeout]: it has failed, because its time was over. The agent's context ends as after a cancel.
@@ -96,8 +97,14 @@ func (c Config) run(host context.Context, h *client.Handle, p *place, agent func
 			return nil
 		}
 	}
-	return x.fail(event.RunError{Message: "The agent failed.", Code: "agent_failed"}, err, root.noted())
+	return x.fail(event.RunError{Message: agentFailedMessage, Code: agentFailedCode}, err, root.noted())
 }
+
+// What readers get for an error that is not public.
+const (
+	agentFailedMessage = "The agent failed."
+	agentFailedCode    = "agent_failed"
+)
 
 // warnAfter is how long a run waits for steps after its agent has returned, until the host names them.
 const warnAfter = 10 * time.Second

@@ -46,6 +46,23 @@ func TestReadersDoNotGetTheAgentsError(t *testing.T) {
 	})
 }
 
+func TestReadersGetOnlyThePublicPartOfAnError(t *testing.T) {
+	secret := errors.New("the password is wrong")
+	for public, want := range map[*steps.PublicError]event.RunError{
+		{Code: "no_credit", Message: "No credit.", Err: secret}: {Code: "no_credit", Message: "No credit."},
+		{Err: secret}: {Code: "agent_failed", Message: "The agent failed."},
+	} {
+		t.Run(want.Code, func(t *testing.T) {
+			onStage(t, func(s *stage) {
+				s.host(secret, func(context.Context) error { return fmt.Errorf("account 7: %w", public) })
+				if got := *s.state().Error; got != want {
+					s.Error(got)
+				}
+			})
+		})
+	}
+}
+
 func TestTakeoversAreCountedAndReleasesAreNot(t *testing.T) {
 	onStage(t, func(s *stage) {
 		config := steps.Config{MaxTakeovers: 1}

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { DefaultChatTransport, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, stepCountIs, streamText, tool } from "ai";
-import { runlog } from "@runlog/client";
+import { PublicError, runlog } from "@runlog/client";
 import { answerOf, chatResponse, chatTransport, invoke, resumeResponse, stopChat, toUIMessages } from "@runlog/client/ai-sdk";
+import { blocksOf } from "../../js/tests/manual.js";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { Chat, gate, heard, lastCall, plain, shown, shows } from "./chats.js";
 import { call, inTurn, scripted, text } from "./scripted-model.js";
@@ -178,6 +179,27 @@ describe("an answer", () => {
       assert.deepEqual([(await app.saved(1))[0]?.message, (await app.newest()).status], [plain(chat.lastMessage), "cancelled"]);
     });
   }
+
+  it("gives onError the code and the text of a public error, as the chat guide shows", async (t) => {
+    const blocks = blocksOf("docs/howto/chat.md", cluster.urls).filter(({ code }) => code.includes("chat_too_long"));
+    const source = blocks.map(({ code }) => code.replace(/^import .*/, "")).join("");
+    const { checkLength, onError } = new Function("PublicError", `${source} return { checkLength, onError };`)(PublicError);
+    const prepareStep = (/** @type {object} */ step) => checkLength(step), tooLong = "This chat is too long. Please start a new one.";
+    const app = start(t, { model: inTurn(new Error("private")), prepareStep }), chat = app.page({}, { onError });
+    await chat.sendMessage({ text: "Hi" });
+    assert.equal(chat.error?.message, "Something went wrong.");
+    await chat.sendMessage({ text: "long ".repeat(80_000) });
+    assert.deepEqual([chat.error?.message, (await app.newest()).error], [tooLong, { code: "chat_too_long", message: tooLong }]);
+    const resumed = await (await resumeResponse(client(), app.id, { onError })).text();
+    assert.ok(resumed.includes(`data: ${JSON.stringify({ type: "error", errorText: tooLong })}\n`), resumed);
+  });
+
+  it("shows a public error of the model's middleware", async (t) => {
+    const refusal = new PublicError("no_credit", "Your credit is used up.", { cause: new Error("private") });
+    const app = start(t, { model: inTurn(refusal) }), chat = app.page();
+    await chat.sendMessage({ text: "Hi" });
+    assert.deepEqual([chat.error?.message, (await app.newest()).error.code], [refusal.message, "no_credit"]);
+  });
 
   it("hides the cause of its failure, and is saved after a retry", async (t) => {
     const app = start(t, { model: inTurn(new Error("private"), text("two")) }), chat = app.page();

@@ -13,6 +13,7 @@
  * @property {boolean} [once] `repeat: false`
  * @property {boolean} [fails] throws the word
  * @property {string} [code] what it throws is a `Refusal` with this code and the status 402
+ * @property {string} [public] what it throws is a PublicError with this code
  * @property {boolean} [panics] instead of throwing an error, it panics in Go, exits in Python, and throws a text in JavaScript
  * @property {{ attempts: number, delayMs: number, unless?: string }} [retry] `when` is false for the code `unless`
  * @property {number} [timeoutMs]
@@ -38,9 +39,9 @@
  * @typedef {{ op: "race", label: string, branches: Program[], cancels: boolean }} Race
  * @typedef {{ op: "changed", label: string, name: string, branches: [Program, Program] }} Changed
  * @typedef {{ op: "ignore", inner: Program }} Ignore
- * @typedef {{ op: "try", inner: Program, catch: Program, rethrows?: boolean, wraps?: boolean }} Try
+ * @typedef {{ op: "try", inner: Program, catch: Program, rethrows?: boolean, wraps?: boolean, public?: string }} Try `public` wraps in a PublicError
  * @typedef {{ op: "return", value?: unknown, bytes?: number }} Return what the agent returns after its program
- * @typedef {{ op: "fail", panics?: boolean }} Fail
+ * @typedef {{ op: "fail", panics?: boolean, public?: string }} Fail
  * @typedef {{ op: "native", name: string }} Native
  *
  * @typedef {{ label: string, name: string, uncaught?: boolean } & (Nap | Inbox | Call | Defer)} Wait only the present packages have these steps

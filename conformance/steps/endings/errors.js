@@ -6,6 +6,7 @@ import { call, fail, model, pause, step, tool, uncaught } from "../program.js";
 
 /**
  * @import { Host } from "../hosts.js"
+ * @import { Instruction } from "../program.js"
  * @import { Message } from "../processes.js"
  */
 
@@ -69,6 +70,35 @@ export const errors = {
     const got = await job.message("got", "child");
     checkDeclined(got);
     assert.equal(got.runId, (await run.child()).id);
+    await stop(host);
+  },
+
+  async "readers get the text and the code of the outermost public error, and nothing of its cause"(office) {
+    const tooLong = (/** @type {string} */ name) => uncaught(step(name, { fails: true, public: "too_long" }));
+    /** @type {(inner: Instruction, how: { wraps?: boolean, public?: string }) => Instruction} */
+    const rethrow = (inner, how) => ({ op: "try", inner: [inner], catch: [], rethrows: true, ...how });
+    const givesUp = rethrow(uncaught(declined), { public: "gave_up" }), gaveUp = { code: "gave_up", message: "the program gives up" };
+    /** @type {[Instruction[], { code: string, message: string }][]} */
+    const cases = [
+      [[{ ...fail, public: "closed" }], { code: "closed", message: "the program fails" }],
+      [[tooLong("model")], { code: "too_long", message: "model 1" }],
+      [[rethrow(uncaught(step("outer", { inner: [tooLong("inner")] })), { wraps: true })], { code: "too_long", message: "inner 1" }],
+      [[givesUp], gaveUp],
+      [[uncaught(step("outer", { inner: [givesUp] }))], gaveUp],
+      [[rethrow(tooLong("replaced"), { public: "gave_up" })], gaveUp],
+      [[{ op: "try", inner: [tooLong("handled")], catch: [fail] }], { code: "agent_failed", message: "The agent failed." }],
+      [[uncaught(declined)], { code: "agent_failed", message: "The agent failed." }],
+    ];
+    const host = office.serve();
+    await Promise.all(cases.map(async ([program, wanted]) => {
+      const child = office.child(program), { run } = await office.ask([uncaught(call("child", child))]);
+      child.job.openAll();
+      await run.ended("failed", wanted.code);
+      for (const each of [run, await run.child()]) {
+        assert.deepEqual((await each.read()).error, wanted, JSON.stringify(program));
+        assert.doesNotMatch(JSON.stringify(await each.events()), /charge \d/);
+      }
+    }));
     await stop(host);
   },
 

@@ -1,6 +1,6 @@
 // Performs the programs of ../program.js in JavaScript.
 import { setTimeout as sleep } from "node:timers/promises";
-import { StepFailed, StepInterrupted } from "../../../js/index.js";
+import { PublicError, StepFailed, StepInterrupted } from "../../../js/index.js";
 import { historyFor } from "../../../js/models.js";
 import { natives, Probe } from "./natives.js";
 import { ask, tell } from "./suite.js";
@@ -91,7 +91,7 @@ export class Interpreter {
       case "history": return tell(job, "history", { messages: (await run.history()).messages });
       case "approved": return tell(job, "got", { label: "approved", value: (await run.history()).interrupts.flatMap(({ toolCall }) => toolCall ?? []) });
       case "inputs": return tell(job, "got", { label: "inputs", value: inputsOf(run) });
-      case "fail": throw it.panics ? "the program fails" : new Error("the program fails");
+      case "fail": throw it.panics ? "the program fails" : it.public ? new PublicError(it.public, "the program fails") : new Error("the program fails");
     }
   }
 
@@ -120,6 +120,7 @@ export class Interpreter {
       if (it.deaf) tell(this.job, "note", { label });
     }
     if (!it.fails && verdict !== "fail") return it.json ? { word } : word;
+    if (it.public) throw new PublicError(it.public, word);
     throw it.panics ? word : Object.assign(it.code ? new Refusal(word, it.code) : new Error(word), { retryAfterMs: it.retryAfterMs });
   }
 
@@ -148,6 +149,7 @@ export class Interpreter {
     } catch (error) {
       if (!(error instanceof StepFailed)) throw error;
       await this.perform(it.catch);
+      if (it.public) throw new PublicError(it.public, "the program gives up", { cause: error });
       if (it.rethrows) throw it.wraps ? new Error("the program fails", { cause: error }) : error;
     }
   }

@@ -52,6 +52,8 @@ def _given(**members: Any) -> Json:
 def _fail(it: Json, word: str) -> NoReturn:
     if it.get("panics"):
         sys.exit(word)
+    if "public" in it:
+        raise runlog.PublicError(it["public"], word)
     failure = Refusal(word, it["code"]) if "code" in it else RuntimeError(word)
     vars(failure).update(retry_after_ms=it.get("retryAfterMs"))
     raise failure
@@ -208,6 +210,8 @@ class Interpreter:
             await self.perform(it["inner"])
         except runlog.StepFailed as error:
             await self.perform(it["catch"])
+            if "public" in it:
+                raise runlog.PublicError(it["public"], "the program gives up") from error
             if it.get("wraps"):
                 raise RuntimeError("the program fails") from error
             if it.get("rethrows"):

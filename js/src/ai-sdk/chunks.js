@@ -2,6 +2,7 @@
 import { findCall } from "../conversation/call-ids.js";
 import { isWithdrawal } from "../events.js";
 import { parsed } from "../json.js";
+import { errorChunk } from "./hidden.js";
 import { isPart, markOf, resultState } from "./marks.js";
 import { beginsStep } from "./ui-messages.js";
 
@@ -77,7 +78,7 @@ export class Chunks {
       case "CUSTOM":
         return event.name?.startsWith("data-") ? yield { type: event.name, data: event.value, transient: true } : undefined;
       case "RUN_ERROR":
-        return yield { type: "error", errorText: event.message };
+        return yield errorChunk(event);
       case "RUN_FINISHED":
         return yield* this.#finish(event);
     }

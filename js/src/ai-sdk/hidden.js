@@ -4,6 +4,16 @@ import { withoutItemIds } from "./marks.js";
 
 /** @typedef {(piece: any) => any[]} Hide returns what a page gets of a chunk, or of a part of a message */
 
+/** The codes of failed runs. The SDK's chunk has no field for them. @type {WeakMap<object, string | undefined>} */
+const codes = new WeakMap();
+
+/** errorChunk returns the chunk for a RUN_ERROR. @param {{ message: string, code?: string }} event */
+export function errorChunk({ message, code }) {
+  const chunk = { type: "error", errorText: message };
+  codes.set(chunk, code);
+  return chunk;
+}
+
 /**
  * hiding takes the options of the SDK's `toUIMessageStream`.
  * @param {import("../../ai-sdk.js").HidingOptions} options
@@ -17,7 +27,8 @@ export function hiding({ sendReasoning, sendSources, onError, redactToolErrors }
     if ((!showsReasoning && type.startsWith("reasoning")) || (!showsSources && type.startsWith("source-"))) return [];
     const shown = showsReasoning ? piece : withoutLooseIds(piece);
     if (errorText === undefined || !(type === "error" ? onError : redacts)) return [shown];
-    return [{ ...shown, errorText: onError?.(new Error(errorText)) ?? "An error occurred." }];
+    const code = codes.get(piece), error = Object.assign(new Error(errorText), code !== undefined && { code });
+    return [{ ...shown, errorText: onError?.(error) ?? "An error occurred." }];
   };
 }
 

@@ -1,5 +1,5 @@
 import { RunlogError } from "../error.js";
-import { refusalIn } from "./failure.js";
+import { publicIn, refusalIn } from "./failure.js";
 
 /**
  * @typedef {{ provider?: string, model?: string } & Record<string, string | number | undefined>} Usage
@@ -26,12 +26,13 @@ export function finishedEvent({ runId, threadId }, notes, usage) {
 
 /**
  * errorEvent returns the RUN_ERROR of an agent that uses steps. Readers do not get the text of an exception, because it
- * can contain what only the host may know.
+ * can contain what only the host may know. They do get that of a PublicError.
  * @param {unknown} error
  * @param {Usage[]} [usage]
  */
 export function errorEvent(error, usage = []) {
-  const { message, code } = error instanceof RunlogError ? error : { message: refusalIn(error) ?? "The agent failed.", code: "agent_failed" };
+  const shown = error instanceof RunlogError ? error : publicIn(error);
+  const { message, code } = shown ?? { message: refusalIn(error) ?? "The agent failed.", code: "agent_failed" };
   return { type: "RUN_ERROR", message, code, ...(usage.length > 0 && { usage }) };
 }
 

@@ -2,6 +2,7 @@
 import { hasCode } from "../error.js";
 import { interruptedResult, timeoutCode } from "../events.js";
 import { StepFailed, StepInterrupted, cut, stackOf, textOf } from "../steps/errors.js";
+import { publicText } from "../steps/public-error.js";
 /** @import { Finished } from "../types.js" */
 
 /**
@@ -11,6 +12,7 @@ import { StepFailed, StepInterrupted, cut, stackOf, textOf } from "../steps/erro
  * @property {string | number} [code]
  * @property {number} [status]
  * @property {string} [refusal] a text of runlog itself, so readers may see it
+ * @property {{ code: string, message: string }} [public] of the outermost PublicError that it is or wraps
  * @property {Record<string, unknown>} [members] its other members that are numbers, booleans or short texts
  * @typedef {Pick<Finished, "error" | "stack" | "cause" | "code" | "runId" | "by">} Failure
  */
@@ -38,7 +40,7 @@ export function stepFailureOf(error) {
   let first = error;
   for (; first instanceof StepFailed && first.cause !== undefined && !wrappers.has(first); first = first.cause) wrappers.add(first);
   const { code, runId } = [...wrappers].find((wrapper) => wrapper.code ?? wrapper.runId) ?? {};
-  return { error: textOf(error), stack: stackOf(error), cause: causeOf(first), code, runId, by: blamedFor(error) };
+  return { error: textOf(error), stack: stackOf(error), cause: { ...causeOf(first), public: publicIn(error) }, code, runId, by: blamedFor(error) };
 }
 
 /**
@@ -47,7 +49,22 @@ export function stepFailureOf(error) {
  */
 export function agentFailureOf(error) {
   const failed = wrappedIn(error).find((link) => link instanceof StepFailed);
-  return { failure: { ...causeOf(error), stack: stackOf(error), cause: failed && stepFailureOf(failed).cause }, by: blamedFor(error) };
+  const shown = { public: publicIn(error) }, cause = failed && { ...stepFailureOf(failed).cause, ...shown }; // a caller gets `cause` if there is one
+  return { failure: /** @type {Cause & { cause?: Cause }} */ ({ ...causeOf(error), ...shown, stack: stackOf(error), cause }), by: blamedFor(error) };
+}
+
+/**
+ * publicIn returns the code and the message of the outermost PublicError in an exception, also in a step or in a child.
+ * @param {unknown} error
+ * @returns {Cause["public"]}
+ */
+export function publicIn(error) {
+  try {
+    const found = wrappedIn(error).map((link) => link?.[publicText] ?? (link instanceof StepFailed ? Object(link.cause)[publicText] : undefined)).find(Boolean);
+    return found && { code: cut(found.code), message: cut(found.message) };
+  } catch {
+    return undefined; // a getter has thrown
+  }
 }
 
 /**
@@ -79,11 +96,12 @@ export function errorOf(record, { name, call }) {
  * @param {Cause} cause
  * @param {string} [stack]
  */
-export function standInFor({ name = "Error", message, code, status, members, refusal }, stack) {
+export function standInFor({ name = "Error", message, code, status, members, refusal, public: shown }, stack) {
   const error = new (builtIn.find((type) => type.name === name) ?? Error)(message);
   Object.defineProperty(error, "name", { value: name, writable: true, configurable: true });
   error.stack = stack ?? String(error);
   if (refusal) refusals.set(error, refusal);
+  if (shown) Object.defineProperty(error, publicText, { value: shown });
   return Object.assign(error, members, code !== undefined && { code }, status !== undefined && { status });
 }
 

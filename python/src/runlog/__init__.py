@@ -10,7 +10,7 @@ from ._answers import Grant, History, Interrupt, Message, RunInfo, ThreadInfo, T
 from ._asking import Limit, Priority
 from ._check import Checked, Diverged, Reordered
 from ._client import Client
-from ._errors import Cause, RunlogError, StepFailed, StepInterrupted
+from ._errors import Cause, PublicError, RunlogError, StepFailed, StepInterrupted
 from ._handler import WakeAnswer, WakeHandler
 from ._hosting import Outcome
 from ._retry import Retry
@@ -31,6 +31,7 @@ __all__ = [
     "Message",
     "Outcome",
     "Priority",
+    "PublicError",
     "Reordered",
     "Retry",
     "Run",

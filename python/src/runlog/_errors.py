@@ -26,6 +26,24 @@ class RunlogError(Exception):
         return f"{self.code}: {self.detail}" if self.detail else self.code
 
 
+class PublicError(Exception):
+    """An error for the readers of a run. If it ends the agent, RUN_ERROR has its `message` and its `code`.
+
+    It also counts behind `raise ... from`, in a group, and in an uncaught step or child. The outermost one wins. Its
+    own cause stays private.
+    """
+
+    def __init__(self, code: str, message: str) -> None:
+        if not all(isinstance(text, str) and text for text in (code, message)):
+            raise TypeError('PublicError needs two texts, as in PublicError("chat_too_long", "Start a new chat.")')
+        super().__init__(code, message)
+        self.code = code
+        self.message = message
+
+    def __str__(self) -> str:
+        return str(self.args[-1])
+
+
 @dataclass(frozen=True)
 class Cause:
     """What has made a step fail. It is the same on every host, and in every language."""

@@ -206,6 +206,35 @@ async def test_readers_do_not_see_the_exception_of_an_agent(stage: Stage, error:
     ]
 
 
+async def test_a_public_error_of_a_step_is_public_on_each_host(stage: Stage) -> None:
+    def refuse(_: runlog.Step) -> None:
+        raise runlog.PublicError("no_credit", "No credit. " * 500)  # too long for the stored attributes
+
+    async def agent(run: runlog.Run) -> None:
+        try:
+            await run.step("model", refuse)
+        except runlog.StepFailed as error:
+            await run.step("next", lambda _: ledger.reach("next"))
+            raise error.__cause__ or error from None
+
+    with ledger.holding(["next"]):
+        await stage.release_at(agent, run_id := await stage.ask(), "next")
+    await stage.take(agent, run_id, "failed")
+    [end] = await stage.events(run_id, "RUN_ERROR")
+    assert (end["code"], end["message"]) == ("no_credit", "No credit. " * 500)
+
+
+async def test_a_runlog_error_and_a_handled_public_error_stay_private(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        try:
+            raise runlog.PublicError("no_credit", "No credit.")
+        except runlog.PublicError:
+            raise runlog.RunlogError("forbidden", "hunter2")  # noqa: B904
+
+    [end] = await stage.events((await stage.turn(agent, status="failed")).run_id, "RUN_ERROR")
+    assert (end["code"], end["message"]) == ("agent_failed", "The agent failed.")
+
+
 async def test_an_end_that_the_log_rejects_fails_the_run(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> None:
         await run.step("open", lambda step: step.emit({"type": "TEXT_MESSAGE_START", "messageId": "m"}))

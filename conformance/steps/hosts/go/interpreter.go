@@ -77,6 +77,9 @@ func (j job) do(ctx context.Context, it instruction) (err error) {
 		if it.Panics {
 			panic(errProgram)
 		}
+		if it.Public != "" {
+			return it.fail(errProgram.Error())
+		}
 		return errProgram
 	}
 	return err
@@ -252,6 +255,9 @@ func (j job) try(ctx context.Context, it instruction) error {
 	}
 	if err := j.perform(ctx, it.Catch); err != nil || !it.Rethrows {
 		return err
+	}
+	if it.Public != "" {
+		return &steps.PublicError{Code: it.Public, Message: "the program gives up", Err: failed}
 	}
 	if it.Wraps {
 		return fmt.Errorf("the program fails: %w", failed)

@@ -35,6 +35,7 @@ type instruction struct {
 	On           []event.Status
 
 	Eager, Cancels, Rethrows, Wraps bool
+	Public                          string
 }
 
 type milliseconds int64
@@ -87,6 +88,8 @@ func (it instruction) fail(word string) error {
 	switch {
 	case it.Panics:
 		panic(word)
+	case it.Public != "":
+		return &steps.PublicError{Code: it.Public, Message: word}
 	case it.Code != "":
 		return refusal{word, it.Code, 402}
 	}

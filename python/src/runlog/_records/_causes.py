@@ -1,6 +1,7 @@
 """An exception as JSON, and the exception that another host makes of that.
 
 All languages know `name`, `message`, `code`, `status`, and `refusal`: a text of runlog itself, which readers may see.
+`public` has the `code` and the `message` of a PublicError.
 Python adds `class`, `bases`, `args`, `attributes`, and the `exceptions` of a group.
 
 A host calls no constructor of a class that a record names, only that of its built-in base.

@@ -2,7 +2,7 @@
 
 from .._errors import RunlogError
 from .._events import Json, with_metadata
-from ._failures import refusal_in
+from ._failures import public_in, refusal_in
 
 _SHOWN_CODES = (
     "steps_diverged",
@@ -30,12 +30,14 @@ def usage_member(calls: list[Json], notes: list[Json]) -> Json:
 
 
 def error_event(error: Exception) -> Json:
-    """Returns RUN_ERROR. Readers see it, so it does not contain the text of the agent's exception."""
+    """Returns RUN_ERROR. Readers see it, so of the agent's exceptions it contains only a PublicError."""
     if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
         message = error.detail if "cutOffs" in error.problem else "Too many hosts of this run were lost."
         return {"type": "RUN_ERROR", "message": message, "code": error.code}
     if isinstance(error, RunlogError) and error.code in _SHOWN_CODES:
         return {"type": "RUN_ERROR", "message": error.detail, "code": error.code}
+    if public := public_in(error):
+        return {"type": "RUN_ERROR", **public}
     return {"type": "RUN_ERROR", "message": refusal_in(error) or "The agent failed.", "code": "agent_failed"}
 
 

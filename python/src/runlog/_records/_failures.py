@@ -7,6 +7,7 @@ from .._errors import (
     RESULT_NOT_STORED,
     STEP_TIMEOUT,
     Cause,
+    PublicError,
     StepFailed,
     StepInterrupted,
     describe,
@@ -19,6 +20,7 @@ from ._causes import MAX_TEXT_BYTES, cause_of, cut, exception_of
 _MAX_BY = 100
 _STEP = "_runlog_step"  # an attribute of an exception: the run and the name of the step that has failed with it
 _STORED = "_runlog_stored"  # an attribute of a StepFailed: the `cause`, `code` and `runId` of its record
+_PUBLIC = "_runlog_public"  # an attribute of a StepFailed and of its `__cause__`: the `public` of the stored cause
 
 
 def attempt_members(error: BaseException) -> Json:
@@ -29,7 +31,7 @@ def attempt_members(error: BaseException) -> Json:
 def error_members(error: BaseException, run_id: str) -> Json:
     """Returns what the record of a failed step says about its exception."""
     stored: Json = vars(error).get(_STORED) or {"cause": cause_of(error)}
-    return attempt_members(error) | stored | _by(error, run_id)
+    return attempt_members(error) | stored | {"cause": _with_public(stored["cause"], error)} | _by(error, run_id)
 
 
 def unstored_members(error: BaseException) -> Json:
@@ -61,8 +63,21 @@ def failure_of(error: BaseException, run_id: str) -> Json:
     failure = cause_of(error) | {"stack": _stack_of(error)}
     if cause := _cause_of_step_in(error):
         failure = {name: failure[name] for name in ("name", "message", "stack", "code", "status") if name in failure}
-        failure["cause"] = cause
-    return {"failure": failure} | _by(error, run_id)
+        failure["cause"] = _with_public(cause, error)  # the caller of a child gets this
+    return {"failure": _with_public(failure, error)} | _by(error, run_id)
+
+
+def public_in(error: BaseException) -> Json | None:
+    """Returns the `code` and `message` of the outermost PublicError in an exception, also in a step or in a child.
+
+    A `__context__` does not count, because the program has handled that error.
+    """
+    for one in _tree_of(error, with_contexts=False):
+        if stored := vars(one).get(_PUBLIC):
+            return dict(stored)
+        if isinstance(one, PublicError) and {"code", "message"} <= vars(one).keys():
+            return {"code": cut(one.code), "message": cut(one.message)}
+    return None
 
 
 def refusal_in(error: BaseException) -> str | None:
@@ -89,6 +104,7 @@ def error_of(record: Json, run_id: str, raised: BaseException | None = None) -> 
             raised = raised.__cause__ or raised
         error.__cause__ = exception_of(cause) if raised is None else original_of(raised)
         note_failed(error.__cause__, run_id, name)
+        vars(error)[_PUBLIC] = vars(error.__cause__)[_PUBLIC] = cause.get("public")
     error.cause = Cause(cause["name"], cause["message"], cause.get("code"), cause.get("status"))
     error.code, error.run_id = stored.get("code"), stored.get("runId")
     vars(error)[_STORED] = {"cause": cause, **stored}
@@ -104,6 +120,11 @@ def note_failed(error: BaseException, run_id: str, name: str) -> None:
 def has_failed_a_step(error: BaseException) -> bool:
     """Returns whether a step has failed with an exception."""
     return _STEP in vars(error)
+
+
+def _with_public(cause: Json, error: BaseException) -> Json:
+    private = {name: value for name, value in cause.items() if name != "public"}
+    return private | {"public": public} if (public := public_in(error)) else private
 
 
 def _cause_of_step_in(error: BaseException) -> Json | None:
@@ -126,12 +147,13 @@ def _by(error: BaseException, run_id: str) -> Json:
     return {"by": names} if names else {}
 
 
-def _tree_of(error: BaseException) -> Iterator[BaseException]:
+def _tree_of(error: BaseException, *, with_contexts: bool = True) -> Iterator[BaseException]:
     """Yields an exception and those behind it. What is behind the error of a step belongs to that step."""
     found, seen = [error], {id(error)}
     for one in found:
         yield one
-        for other in () if _STEP in vars(one) else (*members_of(one), one.__cause__, one.__context__):
+        context = one.__context__ if with_contexts else None
+        for other in () if _STEP in vars(one) else (*members_of(one), one.__cause__, context):
             if other is not None and id(other) not in seen:
                 seen.add(id(other))
                 found.append(other)

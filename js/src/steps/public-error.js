@@ -1,0 +1,22 @@
+import { wrong } from "../options/checks.js";
+
+/** The property of an error that has its public `code` and `message`. A bundler can make several copies of this package. */
+export const publicText = Symbol.for("runlog.publicText");
+
+/** PublicError is an error whose message and code the readers of the run get. index.d.ts describes it. */
+export class PublicError extends Error {
+  name = "PublicError";
+
+  /**
+   * @param {string} code
+   * @param {string} message
+   * @param {ErrorOptions} [options]
+   */
+  constructor(code, message, options) {
+    if (typeof code !== "string" || code === "") throw wrong("the code of a PublicError", 'a string such as "chat_too_long"', code);
+    if (typeof message !== "string" || message === "") throw wrong("the message of a PublicError", "a text for the user", message);
+    super(message, options);
+    this.code = code;
+    Object.defineProperty(this, publicText, { value: { code, message } }); // a library can add private details to `message`
+  }
+}
