@@ -13,6 +13,7 @@ import { get, getExact, threadPath } from "./node/request.js";
 import { follow } from "./node/stream.js";
 import { answered, isAnswered } from "./question/answered.js";
 import { AskedCalls } from "./question/asked-calls.js";
+import { statusesInThread } from "./question/call-status.js";
 import { Cards, questionsOf } from "./question/cards.js";
 import { relatives } from "./run/family.js";
 import { transcript } from "./run/transcript.js";
@@ -85,7 +86,7 @@ export async function open(frame) {
       <div class="columns" data-tab="thread">
         <div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
           ${missingRunId && omitted === 0 ? html`<p class="turning" role="note">This branch follows the run ${missingRunId}, which the thread does not have.</p>` : nothing}
-          ${transcript({ messages, omitted, tools: [], run, now: Date.now(), runIds, above, more })}
+          ${transcript({ messages, omitted, tools: [], statuses: statusesInThread(thread, branch), run, now: Date.now(), runIds, above, more })}
           ${versions.above("")}${failed.above("", causes)}
           ${head ? html`<p class="turning" role="note">This version ends here. <a href=${location.pathname}>Show the newest one</a></p>` : queue(thread.queued ?? [])}
           ${scroll.atEnd ? nothing : html`<button class="newest" @click=${() => { scroll.atEnd = true; frame.draw(); }}>↓ Newest</button>`}</div>

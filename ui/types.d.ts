@@ -182,8 +182,11 @@ export interface Message {
   toolCallId?: string;
   error?: string;
   activityType?: string;
-  metadata?: { failed?: unknown } | null;
+  metadata?: { failed?: unknown; interrupted?: unknown; denied?: unknown; tanstack?: { toolResultOutcome?: unknown } | null } | null;
 }
+
+/** What the label of a call says. With "approval" it waits for one. "unfinished" has no result, and no host works on it. */
+export type CallStatus = Call["status"] | "failed" | "approval" | "denied" | "running" | "unfinished";
 
 /** A tool call without its result. Its arguments are shortened. */
 export interface Call {

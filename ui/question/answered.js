@@ -3,14 +3,13 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { whoIs } from "../node/caller.js";
 import { bare } from "../text/markup.js";
 import { origin, wording } from "./cards.js";
+import { approvedIn, isDenial } from "./decision.js";
+import { shownCalls } from "./review.js";
 
 /** @import { Interrupt, Question } from "../types.d.ts" */
 
 /** How many characters of arguments and of an answer are shown. */
 const most = 1000;
-
-/** The values of `approved` after which no tool runs. */
-const refusals = [false, null, 0, "", "false"];
 
 /** @param {Interrupt} asked */
 export const isAnswered = ({ status }) => status === "resolved" || status === "cancelled";
@@ -20,12 +19,12 @@ export const answered = (questions) => questions.length === 0 ? nothing : html`<
 
 /** @param {Question} asked */
 function line(asked) {
-  const { response, answeredBy, byRunId, toolCall } = asked, approved = typeof response === "boolean" ? response : /** @type {any} */ (response)?.approved;
-  const verdict = asked.status === "cancelled" ? "Cancelled" : approved === true ? "Approved" : refusals.includes(approved) ? "Denied" : "Resolved";
+  const { response, answeredBy, byRunId } = asked;
+  const verdict = asked.status === "cancelled" ? "Cancelled" : approvedIn(asked) === true ? "Approved" : isDenial(asked) ? "Denied" : "Resolved";
   const text = JSON.stringify(response) ?? "", saysMore = !/^(|true|false|\{"approved":(true|false)\})$/.test(text);
   return html`<li data-interrupt-id=${asked.interruptId} data-status=${asked.status} data-verdict=${verdict}>${origin(asked)}
     <p class="asked" dir="auto">${wording(asked)}</p>
-    ${toolCall ? html`<p class="below"><span class="name">${toolCall.name}</span> ${cut(toolCall.arguments ?? "")}</p>` : nothing}
+    ${shownCalls(asked).map((call) => html`<p class="below"><span class="name">${call.name}</span> ${cut(call.arguments ?? "")}</p>`)}
     <p><b>${verdict}</b>${answeredBy ? ` by ${whoIs(answeredBy)}` : nothing}${byRunId ? html` <a class="thread" href="/ui/runs/${encodeURIComponent(byRunId)}">in run ${byRunId}</a>` : nothing}</p>
     ${saysMore ? html`<p class="below">${cut(text)}</p>` : nothing}</li>`;
 }

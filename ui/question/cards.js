@@ -5,9 +5,10 @@ import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "../copy.js";
 import { may } from "../node/caller.js";
 import { get, Problem, post, threadPath } from "../node/request.js";
-import { output } from "../text/markup.js";
+import { isCut, output } from "../text/markup.js";
 import { ago, count, roughly } from "../text/words.js";
 import { agentLink } from "../waiting.js";
+import { reviewedCalls, shownCalls } from "./review.js";
 
 /** @import { Frame, Interrupt, Message, Question } from "../types.d.ts" */
 
@@ -38,7 +39,22 @@ export const questionsOf = (interrupts, threadId, messages) => interrupts.map((a
 }));
 
 /** The text of a question. @param {Interrupt} asked */
-export const wording = ({ interrupt, interruptId }) => String(interrupt.message ?? interrupt.reason ?? interruptId);
+export function wording(asked) {
+  const { interrupt, interruptId } = asked, names = reviewedCalls(asked).map(({ name }) => name);
+  if (names.length > 0) return names.length > 1 ? `Run all ${names.length} calls: ${names.join(", ")}?` : `Run ${names[0]}?`;
+  return String(interrupt.message ?? interrupt.reason ?? interruptId);
+}
+
+/** Says why one approval cannot cover the calls of an interrupt, if that is so. @param {Interrupt} asked */
+function obstacle(asked) {
+  const calls = reviewedCalls(asked), barred = calls.find((call) => !call.allowsApproval);
+  if (barred) return `${barred.name} allows no approval.`;
+  return calls.some((call) => isCut(call.arguments)) ? "A call is too long to show, so it cannot be approved here." : undefined;
+}
+
+/** @param {import("./review.js").ShownCall} call */
+const wanted = ({ name, arguments: args = "", description }) => html`<div class="wanted"><span class="name">${name}</span>${output(args)}
+  ${description ? html`<p class="below" dir="auto">${description}</p>` : nothing}</div>`;
 
 /** When a question expires, in ms since 1970. NaN: never. @param {Interrupt} asked */
 const expiry = ({ interrupt }) => typeof interrupt.expiresAt === "string" ? Date.parse(interrupt.expiresAt) : NaN;
@@ -109,7 +125,7 @@ export class Cards {
       <p class="asked" dir="auto">${wording(asked)}</p>
       <p class="terms">${needsWrite(asked) ? html`<span class="pill">needs write</span>` : nothing}
         ${expired ? html`<span class="pill">expired</span>` : left > 0 ? html`<span>expires in ${roughly(left)}</span>` : nothing}</p>
-      ${asked.toolCall ? html`<div class="wanted"><span class="name">${asked.toolCall.name}</span>${output(asked.toolCall.arguments ?? "")}</div>` : nothing}
+      ${shownCalls(asked).map(wanted)}
       ${may("create", { threadId: asked.threadId }) ? this.#buttons(asked, ofRun) : html`<p class="dim">Your key or ticket may not decide on interrupts.</p>`}</div>`;
   }
 
@@ -129,7 +145,8 @@ export class Cards {
       try { JSON.parse(payload); } catch (error) { return this.frame.notice(`This is not JSON: ${/** @type {Error} */ (error).message}`); }
       this.#choose(asked, { name: "Send", status: "resolved", payload }, ofRun);
     };
-    return html`<div class="bar">${button(answers.approve)}${button(answers.deny)}
+    const why = obstacle(asked);
+    return html`<div class="bar">${why ? html`<span class="dim">${why}</span>` : button(answers.approve)}${button(answers.deny)}
       ${copyCurl(() => curl("/v1/runs", requestOf(asked, this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? answers.approve]))))}
       <details><summary>Another decision</summary><form @submit=${other}>
         <textarea name="answer" aria-label="Decision as JSON" rows="3" spellcheck="false">{"approved": true}</textarea>

@@ -1,10 +1,11 @@
 // A tool call: its name, its arguments, how long it took, and its result.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { statusOfResult } from "../question/call-status.js";
 import { bare, output } from "../text/markup.js";
 import { bytes, counting, duration } from "../text/words.js";
 import { importOf } from "./imported.js";
 
-/** @import { Call, Message, Run } from "../types.d.ts" */
+/** @import { Call, CallStatus, Message, Run } from "../types.d.ts" */
 
 /** Reports whether a call runs at the shown moment. @param {Call | undefined} call @param {Run} run */
 export const isRunning = (call, run) => !run.ended && (call?.status === "called" || call?.status === "streaming");
@@ -38,20 +39,31 @@ function brief(text) {
   return line.length > 160 ? line.slice(0, 160) + "…" : line;
 }
 
+/** The statuses whose label is not their name. @type {Partial<Record<CallStatus, string>>} */
+const labels = { approval: "waits for approval", unfinished: "without a result", called: "without a result", streaming: "without a result" };
+
+/** The label of a call. "called" and "streaming" get here only if their run has ended. @param {CallStatus} status */
+function label(status) {
+  const colour = ["interrupted", "failed", "denied"].includes(status) ? "bad" : status === "asked" ? "" : "warn";
+  return status === "completed" ? nothing : html` <b class=${colour}>${labels[status] ?? status}</b>`;
+}
+
 /**
  * @param {{id: string, function: {name: string, arguments: string}}} call as the message has it
  * @param {Call | undefined} known as the history of tool calls has it
  * @param {Message | undefined} result
  * @param {Run} run @param {number} now
+ * @param {CallStatus} [decided] what the interrupts and the other runs say about the call
  */
-export function toolCall(call, known, result, run, now) {
+export function toolCall(call, known, result, run, now, decided) {
   const args = call.function.arguments ?? "", runs = isRunning(known, run), ms = known && took(known, run, now);
   const text = result ? contentText(result.content) : "";
-  const status = known ? outcome(known) : !result ? "called" : result.metadata?.failed === true || result.error ? "failed" : "completed";
-  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status} ?open=${runs}>
+  const ofResult = result && statusOfResult(result), stored = known ? outcome(known) : decided ?? ofResult ?? "unfinished";
+  const status = decided ?? (ofResult === "denied" ? ofResult : stored);
+  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${stored} ?open=${runs}>
     <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>
       <span class="took">${runs ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
-        : html`${ms === undefined ? "" : duration(ms)}${status === "completed" ? nothing : html` <b class=${status === "interrupted" || status === "failed" ? "bad" : status === "asked" ? "" : "warn"}>${status}</b>`}`}</span>
+        : html`${ms === undefined ? "" : duration(ms)}${label(status)}`}</span>
       ${result ? html`<span class="result">${brief(text) || "(empty)"}</span>` : nothing}</summary>
     ${args ? output(args) : nothing}
     ${result ? html`<div class="output" data-result-id=${result.id}>${output(text)}</div>` : nothing}</details>`;

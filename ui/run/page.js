@@ -6,6 +6,7 @@ import { metadataChips } from "../metadata.js";
 import { may, whoIs } from "../node/caller.js";
 import { post, runPath } from "../node/request.js";
 import { answered, isAnswered } from "../question/answered.js";
+import { statusesInRun } from "../question/call-status.js";
 import { questionsOf } from "../question/cards.js";
 import { ago, count, epochMark, exactClock, number } from "../text/words.js";
 import { tokensInWords } from "../tokens.js";
@@ -68,7 +69,7 @@ export function runPage(view) {
     </div>
     <div class="columns" data-tab=${tab}>
       <div class="transcript" role="log" aria-live="off" aria-label="Transcript" tabindex="0">
-        ${transcript({ ...moment, now, outline: view.outline, find: view.find, more: () => view.earlier() })}
+        ${transcript({ ...moment, statuses: statusesInRun(questions, moment.messages), now, outline: view.outline, find: view.find, more: () => view.earlier() })}
         ${view.scroll.atEnd || !live ? nothing : html`<button class="newest" @click=${() => { view.scroll.atEnd = true; frame.draw(); }}>↓ Newest</button>`}
       </div>
       <div class="panel" id="panel" role="tabpanel" aria-labelledby="tab-${beside}" tabindex="0">${panel(view, beside, moment, steps, now)}</div>

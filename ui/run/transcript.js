@@ -7,7 +7,7 @@ import { clock, count, duration, epochColour, exactClock } from "../text/words.j
 import { awaited } from "../waiting.js";
 import { contentText, toolCall } from "./call.js";
 
-/** @import { Call, Drawn, Epoch, Message, Run, Writing } from "../types.d.ts" */
+/** @import { Call, CallStatus, Drawn, Epoch, Message, Run, Writing } from "../types.d.ts" */
 /** @import { Outline } from "./outline.js" */
 
 /**
@@ -15,6 +15,7 @@ import { contentText, toolCall } from "./call.js";
  * @property {Message[]} messages
  * @property {number} omitted how many older messages there are
  * @property {Call[]} tools
+ * @property {Map<string, CallStatus | undefined>} statuses of the calls, as far as the interrupts and the other runs tell them
  * @property {Run} run
  * @property {number} now the time of the shown moment
  * @property {Outline} [outline] absent for a thread
@@ -25,7 +26,7 @@ import { contentText, toolCall } from "./call.js";
  */
 
 /** @param {Shown} shown */
-export function transcript({ messages, omitted, tools, run, now, outline, find = "", above, runIds, more }) {
+export function transcript({ messages, omitted, tools, statuses, run, now, outline, find = "", above, runIds, more }) {
   const results = new Map(messages.filter((m) => m.role === "tool").map((m) => [m.toolCallId, m]));
   const called = new Set(messages.flatMap((m) => m.toolCalls?.map((c) => c.id) ?? []));
   const known = new Map(tools.map((t) => [t.toolCallId, t]));
@@ -42,7 +43,7 @@ export function transcript({ messages, omitted, tools, run, now, outline, find =
       <header><span class="who">${isSummary(m) ? "summary for the model" : m.name ?? m.role}</span>${written?.withdrawn && written.lastOffset >= run.tail ? html`<span class="later">withdrawn later</span>` : nothing}${to === undefined || time === undefined ? nothing
         : html`<a class="time" href="?at=${Math.min(run.tail, to + 1)}" title="Show the run at this moment: ${exactClock(time)}">${clock(time)}</a>`}${linkToRun(m, runIds?.get(m.id))}</header>
       ${picture(m) ?? body(m)}
-      ${m.toolCalls?.map((c) => toolCall(c, known.get(c.id), results.get(c.id), run, now))}</article>`;
+      ${m.toolCalls?.map((c) => toolCall(c, known.get(c.id), results.get(c.id), run, now, statuses.get(c.id)))}</article>`;
   };
   const drawn = shown.map((m) => ({ id: m.id, drawn: message(m) })); // in this order, for the notes between them
   return html`

@@ -33,6 +33,22 @@ export function pretty(text) {
 }
 
 /**
+ * Returns the texts of the elements of an array. For an object, names and values take turns.
+ * @param {string} json it must be valid
+ */
+export function valuesIn(json) {
+  const values = [];
+  let depth = 0, start = 0;
+  for (const { 0: t, index } of json.matchAll(token)) {
+    if (t === "}" || t === "]") depth--;
+    else if (depth === 1) start = index;
+    if (t === "{" || t === "[") depth++;
+    else if (depth === 1 && t !== "," && t !== ":") values.push(json.slice(start, index + t.length));
+  }
+  return values;
+}
+
+/**
  * Returns the text of the last member of an object.
  * @param {string} json @param {string} name
  */

@@ -49,6 +49,9 @@ const markdownOf = new Marked({
 /** Longer texts are shown without formatting, and beyond the second limit only their beginning. */
 const mostFormatted = 100_000, mostShown = 300_000;
 
+/** Reports whether only the beginning of a text is shown. @param {string} text */
+export const isCut = (text) => text.length > mostShown;
+
 /** A text as it was written. @param {string} text @param {string} [whole] says where the whole text is */
 export const plain = (text, whole = "The API returns the whole text.") => html`<div class="plain">${text.slice(0, mostShown)}</div>${text.length > mostShown
   ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. ${whole}</p>` : ""}`;
