@@ -88,6 +88,8 @@ class Case:
     """Whether the host gives `run.messages` to the graph."""
     edit: dict[str, Any] | None = None
     """What a reviewer makes of the only call. Readers get that, also if the graph keeps the call of the model."""
+    payload: Any = None
+    """What runlog gets in place of each decision in `turns`."""
     raises: tuple[type[Exception], ...] = ()
     options: dict[str, Any] = field(default_factory=dict)
 
@@ -206,7 +208,7 @@ async def with_runlog(stage: Stage, case: Case, deaths: "Deaths | None" = None, 
         await graph.ainvoke({"messages": [HumanMessage(case.turns[0])]}, config, context=case.options.get("context"))
     for turn in case.turns[1:] if moves else case.turns:
         asked = [] if isinstance(turn, str) else await stage.interrupts()
-        resume = [{"interruptId": one["id"], "status": "resolved", "payload": turn} for one in asked]
+        resume = [{"interruptId": one["id"], "status": "resolved", "payload": case.payload or turn} for one in asked]
         outcome = await to_end(stage, agent, await stage.ask({"resume": resume} if resume else turn))
         if outcome.status == "waiting":
             results.append(plain([json.loads(one["message"]) for one in await stage.interrupts()]))

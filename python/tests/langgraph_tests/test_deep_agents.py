@@ -51,6 +51,20 @@ async def test_a_review_in_a_subagent(stage: Stage, monkeypatch: pytest.MonkeyPa
     await compare(stage, Case(lambda: graph, ["Hello", YES], has_inner_agent=True), monkeypatch)
 
 
+@pytest.mark.parametrize(("name", "more"), [("approve", {}), ("edit", {"editedArgs": {"euros": 90}})])
+async def test_a_plain_approval(stage: Stage, name: str, more: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    graph, decision = deep_agent(Script(rounds=[[REFUND]]), interrupt_on={"refund": True}), DECISIONS[name]
+    turns, payload = ["Hello", {"decisions": [decision]}], {"approved": True, **more}
+    await compare(stage, Case(lambda: graph, turns, edit=decision.get("edited_action"), payload=payload), monkeypatch)
+
+
+async def test_a_plain_approval_in_a_subagent(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    inner = clerk(Script(text="Inner", rounds=[[LIMA]]), wrap_tool_call(durable_tools()))
+    graph = deep_agent(Script(rounds=[[DELEGATE]]), subagents=[inner], interrupt_on={"weather": True})
+    case = Case(lambda: graph, ["Hello", YES], has_inner_agent=True, payload={"approved": True})
+    await compare(stage, case, monkeypatch)
+
+
 async def test_a_subagent_without_durable_tools_does_not_pay(stage: Stage) -> None:
     graph = deep_agent(Script(rounds=[[DELEGATE]]), [payments.pay], ["pay"], subagents=[clerk(Cashier())])
     outcome = await stage.turn(runs(graph), status="failed")

@@ -10,6 +10,7 @@ _SHOWN_CODES = (
     "no_first_input",
     "interrupt_outdated",
     "edit_not_supported",
+    "approval_not_allowed",
     "approved_call_skipped",
 )
 

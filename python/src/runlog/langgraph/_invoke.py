@@ -258,7 +258,7 @@ class _Invocation:
 
     async def _unused_answers(self) -> Answers:
         answers: Answers = {}
-        for id, answer in self._store.answers().items():
+        for id, answer in self._store.resume_values().items():
             # If the node has used this answer and has raised the next interrupt, but no person has seen that one, the
             # answer must not count for it. That interrupt has the same id, or LangGraph accepts the first id for it.
             if id in self._store.state.passed:

@@ -30,6 +30,7 @@ async def check_decisions(
             raise store.execution.fail(outdated(id))
         if consent is None and not brings_more:
             raise outdated(id)
+    store.resume_values()  # it raises for an approval that the middleware cannot take
 
     approved = [id for id in answers if id in store.about_calls and id not in ignored and consent_in(answers[id])]
     if reopening and approved:

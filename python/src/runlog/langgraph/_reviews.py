@@ -8,8 +8,9 @@ from typing import Any
 
 from langgraph.prebuilt.tool_node import ToolCallRequest
 
+from .._errors import RunlogError
 from .._events import Json, parse_object
-from ._answers import Answers, consent_in
+from ._answers import Answers, are_equal, consent_in
 from ._messages import member_of
 
 EDITS = "hitl_edited_tool_calls"
@@ -25,10 +26,41 @@ def edit_of(request: ToolCallRequest, answers: Answers) -> Json | None:
     return action if is_edited_per_call else edits.get(call["id"])
 
 
-def is_review(interrupt: Json) -> bool:
-    """Returns whether the middleware has raised an interrupt. Its calls are in the `message`, not in `toolCallId`."""
+def review_in(interrupt: Json) -> Json | None:
+    """Returns the request if the middleware has raised an interrupt. Its calls are in `message`."""
     question = parse_object(str(interrupt.get("message"))) or {}
-    return _is_about_all_calls(question) or _is_about_one_call(question)
+    return question if _is_about_all_calls(question) or _is_about_one_call(question) else None
+
+
+def approval_for(interrupt_id: str, review: Json, payload: Any) -> Any:
+    """Returns `{"approved": true}` in the middleware's form, and any other payload as it is.
+
+    `review` comes from the stored interrupt, so the approval covers the calls that the approver was shown. It raises
+    RunlogError if a call does not allow the decision, or if the middleware would ignore `editedArgs`.
+    """
+    if not isinstance(payload, dict) or consent_in(payload) is False:
+        return payload
+    edited = payload.get("editedArgs")
+    if payload.get("approved") is not True or payload.keys() & {"decisions", "type"}:
+        if edited is not None:
+            raise _edit_not_supported(interrupt_id, 'which count only beside {"approved": true}')
+        return payload
+    if _is_about_one_call(review):  # LangGraph checks it against the allowed decisions, which the request lacks
+        return _decision(interrupt_id, review, edited)
+
+    calls = review["action_requests"]
+    if edited is not None and len(calls) != 1:
+        raise _edit_not_supported(interrupt_id, f"but the interrupt has {len(calls)} calls")
+    allowed = {config["action_name"]: config["allowed_decisions"] for config in review["review_configs"]}
+    decisions = [_decision(interrupt_id, call, edited) for call in calls]
+    for call, decision in zip(calls, decisions, strict=True):
+        if decision["type"] in allowed.get(call["name"], ()):
+            continue
+        if decision["type"] == "edit":
+            raise _edit_not_supported(interrupt_id, f"but the tool {call['name']} allows no edit")
+        cause = f"The tool {call['name']} allows no approval, so no call of the interrupt {interrupt_id} has run."
+        raise RunlogError("approval_not_allowed", f"{cause} Send LangChain's decisions, or deny the calls.")
+    return payload | {"decisions": decisions}  # a node with the same form of request can read `approved`
 
 
 def refusal_for(question: Any, answer: Any) -> Any:
@@ -42,6 +74,19 @@ def refusal_for(question: Any, answer: Any) -> Any:
     if _is_about_one_call(question):
         return answer if member_of(answer, "type") == "reject" else {"type": "reject"}
     return answer
+
+
+def _decision(interrupt_id: str, call: Json, edited: Any) -> Json:
+    if edited is None or are_equal(edited, call.get("args")):
+        return {"type": "approve"}
+    if not isinstance(edited, dict):
+        raise _edit_not_supported(interrupt_id, "which are no object")
+    return {"type": "edit", "edited_action": {"name": call["name"], "args": edited}}
+
+
+def _edit_not_supported(interrupt_id: str, why: str) -> RunlogError:
+    cause = f"The decision about the interrupt {interrupt_id} has editedArgs, {why}."
+    return RunlogError("edit_not_supported", f"{cause} Approve without them, or send LangChain's decisions.")
 
 
 def _is_about_all_calls(question: Json) -> bool:

@@ -7,13 +7,14 @@ from typing import Any, NamedTuple
 
 from .._cluster._nodes import run_path
 from .._decisions import read_decisions
+from .._errors import RunlogError
 from .._events import Json, step_record, to_bytes
 from .._steps._execution import Execution
 from ._answers import Answers, answers_in
 from ._chain import NAME, Chain, Chains, text_of
 from ._corrections import Correction, correction_events
 from ._format import Format, Operation
-from ._reviews import is_review
+from ._reviews import approval_for, review_in
 from ._state import GraphState
 
 _JOINED_EVENTS, _JOINED_BYTES = 500, 1 << 17  # an append has room for these beside the largest record
@@ -82,6 +83,7 @@ class Store:
         self.run_ids: list[str] = []
         """The runs on which the state builds."""
         self.chains: Chains | None = None
+        self._reviews: dict[str, Json] = {}  # the requests of HumanInTheLoopMiddleware, by the ids of their interrupts
         self._lock = asyncio.Lock()
         self._waiting: _Commit | None = None  # the newest commit, until it gets the lock
         self._after: list[Any] | None = None
@@ -109,6 +111,16 @@ class Store:
         """Returns the answers that this run brings for the graph."""
         answers = answers_in((self.execution.journal.started or {}).get("input"))
         return {id: answer for id, answer in answers.items() if id in self.state.asked_in and id not in self.replaced}
+
+    def resume_values(self) -> Answers:
+        """Returns `answers` with approvals in the form that the graph reads. The run fails if one has no such form."""
+        try:
+            return {
+                id: approval_for(id, self._reviews[id], answer) if id in self._reviews else answer
+                for id, answer in self.answers().items()
+            }
+        except RunlogError as error:
+            raise self.execution.fail(error) from None
 
     def state_before(self, index: int) -> GraphState:
         """Returns the state before a change of the history."""
@@ -146,7 +158,8 @@ class Store:
 
     async def _read_decisions(self) -> None:
         decisions, _ = await read_decisions(self.execution)
-        about_calls = [one for one in decisions if one.call_id or not one.asked or is_review(one.interrupt)]
+        self._reviews = {one.id: review for one in decisions if (review := review_in(one.interrupt))}
+        about_calls = [one for one in decisions if one.call_id or not one.asked or one.id in self._reviews]
         self.about_calls = {one.id for one in about_calls}
         self.replaced = {one.id: one.payload for one in about_calls if not one.is_in_branch}
 

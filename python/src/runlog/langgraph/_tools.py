@@ -162,7 +162,7 @@ class ToolCalls(BaseCallbackHandler):
         """Returns the stored result of a call, or performs the call."""
         namespace = request.runtime.config["configurable"]["checkpoint_ns"]
         call_id = logged_id(request.tool_call["id"] or "")
-        edit = edit_of(request, self._store.answers())
+        edit = edit_of(request, self._store.resume_values())
         name = (edit or request.tool_call)["name"]
         repeat = name not in no_repeat and not _is_protected_outside(name)
         with self.fatal():
