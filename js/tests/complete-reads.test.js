@@ -82,3 +82,10 @@ it("a thread does not count as deleted because an older node stops while it wait
   const nodes = new Nodes("http://a.test", { fetch: async () => new Response(bodies.shift(), { headers: { "Content-Type": "text/event-stream" } }) });
   assert.equal(await wasDeleted(nodes, /** @type {any} */ ({ threadId: "t", cursor: "c1.0", runs: [] })), false);
 });
+
+// React Native's own fetch gives such a response.
+it("a response without a stream is not the end of a run", async () => {
+  const headers = new Headers({ "Content-Type": "text/event-stream" });
+  const fetch = async () => /** @type {Response} */ ({ ok: true, status: 200, headers });
+  await assert.rejects(runlog("http://127.0.0.1:1", { fetch }).tail("r").next(), { name: "TypeError", message: /option fetch/ });
+});

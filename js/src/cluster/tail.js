@@ -77,15 +77,20 @@ async function* connections(nodes, path, isComplete, signal) {
     const polls = live && isHidden();
     const stream = await nodes.send(path() + (live && !polls ? "" : "&live=false&consistency=linearizable"), { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity }, async (response, attempt) => {
       await checkEvents(response);
-      return response.status === 204 || !response.body ? null : { body: response.body, attempt: attempt.keep() };
+      return response.status === 204 ? null : { body: response.body, attempt: attempt.keep() };
     });
     if (!stream) return; // the run has ended, and there are no more events
-    const leaveIfHidden = () => live && !polls && isHidden() && stream.attempt.abort(new Error("the tab is hidden"));
+    const { body, attempt } = stream;
+    if (!body) {
+      attempt.release();
+      throw new TypeError("the response of this fetch has no body that streams. Give runlog another one with the option fetch");
+    }
+    const leaveIfHidden = () => live && !polls && isHidden() && attempt.abort(new Error("the tab is hidden"));
     const unlisten = onVisibilityChange(leaveIfHidden);
     let isEmpty = true, hasEnded = false;
     try {
       leaveIfHidden();
-      for await (const received of events(stream, () => (isEmpty = false))) {
+      for await (const received of events({ body, attempt }, () => (isEmpty = false))) {
         idle = 0;
         isEmpty = false;
         yield received;
@@ -96,14 +101,14 @@ async function* connections(nodes, path, isComplete, signal) {
       if (error instanceof RunlogError) throw error;
     } finally {
       unlisten();
-      stream.attempt.release();
+      attempt.release();
     }
     if (hasEnded && (await isComplete?.(isEmpty))) return;
     if (polls) {
       await untilNextPoll(signal);
       continue;
     }
-    nodes.next(stream.attempt.at);
+    nodes.next(attempt.at);
     await pause(Math.min(2000, 20 * 2 ** idle) * (0.5 + Math.random() / 2), signal);
   }
 }
