@@ -70,10 +70,13 @@ func (e *encoder) names(n *naming) {
 		}
 	}
 	e.Text(n.turn.userMessage)
-	e.Uvarint(uint64(len(n.turn.streamed)))
-	for _, id := range sortedKeys(n.turn.streamed) {
-		e.Text(id)
-		e.Uvarint(uint64(n.turn.streamed[id]))
+	e.Uint64(n.turn.userContent)
+	for _, counts := range []map[string]int{n.turn.streamed, n.turn.listed} {
+		e.Uvarint(uint64(len(counts)))
+		for _, id := range sortedKeys(counts) {
+			e.Text(id)
+			e.Uvarint(uint64(counts[id]))
+		}
 	}
 }
 
@@ -119,9 +122,11 @@ func (d *decoder) names(n *naming) {
 			put(set, d.Uint64(), true)
 		}
 	}
-	n.turn.userMessage = d.Text()
-	for range d.count() {
-		id := d.Text()
-		put(&n.turn.streamed, id, int(d.Uvarint()))
+	n.turn.userMessage, n.turn.userContent = d.Text(), d.Uint64()
+	for _, counts := range []*map[string]int{&n.turn.streamed, &n.turn.listed} {
+		for range d.count() {
+			id := d.Text()
+			put(counts, id, int(d.Uvarint()))
+		}
 	}
 }

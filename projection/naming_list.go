@@ -135,7 +135,7 @@ func (r *renaming) list(raw []byte, snapshot bool) {
 	list = r.listMessages(list, l, snapshot)
 	beginning := 0 // of the current run's turn
 	if !snapshot {
-		r.noteInput(list)
+		r.turn.noteInput(list)
 	} else {
 		clear(r.results) // messages that are not in the snapshot are gone
 		clear(r.turn.completed)

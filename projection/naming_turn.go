@@ -3,6 +3,8 @@ package projection
 import (
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/scan"
 )
@@ -12,37 +14,60 @@ import (
 
 // turnNames is what [naming] knows about the turn of the current run.
 type turnNames struct {
-	userMessage string          // the unique id of the user's message that begins the turn, or "" until a list has it
-	streamed    map[string]int  // how many calls the run's events have begun, by the producer's id
-	completed   map[uint64]bool // the run's calls, hashed, whose results are in its newest snapshot
+	userMessage string // the unique id of the user's message that begins the turn, or "" until a list has it
+	userContent uint64 // a hash of its content, because a snapshot can give it another id
+
+	streamed  map[string]int  // how many calls the run's events have begun, by the producer's id
+	listed    map[string]int  // how many further calls of the turn the run's snapshots have had
+	completed map[uint64]bool // the run's calls, hashed, whose results are in its newest snapshot
+}
+
+// beginAt notes the user's message that begins the turn.
+func (t *turnNames) beginAt(m listed) {
+	t.userMessage, t.userContent = m.name, m.contentHash()
+}
+
+func (m listed) contentHash() uint64 {
+	content := scan.Member(m.raw, "content")
+	if scan.IsString(content) {
+		content = keyBytes(content)
+	}
+	return xxhash.Sum64(content)
 }
 
 // noteInput takes the user's message of the turn from the first input that has one.
-func (n *naming) noteInput(list []listed) {
+func (t *turnNames) noteInput(list []listed) {
 	for _, m := range slices.Backward(list) {
-		if m.role == roleUser && n.turn.userMessage == "" {
-			n.turn.userMessage = m.name
+		if m.role == roleUser && t.userMessage == "" {
+			t.beginAt(m)
 		}
 	}
 }
 
-// beginningOfTurn returns the index of the user's message that begins the current run's turn in a snapshot, or 0. If the run has
-// not named that message, it is the last one up to the first message that the run has streamed.
-func (n *naming) beginningOfTurn(list []listed) int {
-	at := slices.IndexFunc(list, func(m listed) bool { return m.name == n.turn.userMessage && m.role == roleUser })
-	if at >= 0 {
+// find returns the index at which the turn begins in a snapshot. If the snapshot lacks the turn's user message, or that is not
+// known yet, the turn begins at the last user's message up to the first message that the run has streamed.
+func (t *turnNames) find(list []listed) (beginning int) {
+	if at := slices.IndexFunc(list, func(m listed) bool { return m.role == roleUser && m.name == t.userMessage }); at >= 0 {
 		return at
 	}
-	at = 0
-	for i, m := range list {
+	for at, m := range slices.Backward(list) {
+		if m.role == roleUser && t.userMessage != "" && m.contentHash() == t.userContent {
+			return at
+		}
+	}
+	clear(t.listed)
+	for at, m := range list {
 		if m.role == roleUser {
-			at, n.turn.userMessage = i, m.name
+			beginning = at
 		}
 		if m.streamed {
 			break
 		}
 	}
-	return at
+	if len(list) > 0 && list[beginning].role == roleUser {
+		t.beginAt(list[beginning])
+	}
+	return beginning
 }
 
 // turnCalls counts the calls with one id in a snapshot.
@@ -51,32 +76,39 @@ type turnCalls struct {
 	own     int // in that turn, except in the messages that are older than the run
 }
 
-// separateTurns prepares the lineups of a snapshot, so that only calls of the current run's turn refer to calls that the run has
-// streamed. It returns the index at which that turn begins.
-func (n *naming) separateTurns(list []listed, l lineups) int {
-	beginning := n.beginningOfTurn(list)
+func countCalls(list []listed, beginning int) map[string]turnCalls {
 	counts := make(map[string]turnCalls)
 	for i, m := range list {
 		for _, c := range m.calls {
-			id := string(keyBytes(c))
-			if n.turn.streamed[id] == 0 {
-				continue
-			}
-			count := counts[id]
+			count := counts[string(keyBytes(c))]
 			if i < beginning {
 				count.earlier++
 			} else if !m.older {
 				count.own++
 			}
-			counts[id] = count
+			counts[string(keyBytes(c))] = count
 		}
 	}
+	return counts
+}
+
+// separateTurns prepares the lineups of a snapshot, so that only calls of the current run's turn refer to calls that the run has
+// streamed. It returns the index at which that turn begins.
+func (n *naming) separateTurns(list []listed, l lineups) int {
+	beginning := n.turn.find(list)
+	counts := countCalls(list, beginning)
 	for _, id := range sortedKeys(counts) {
-		at, streamed := l[idKey{callIDs, id}], n.turn.streamed[id]
-		uses := len(n.callUses(id))
-		unknown := counts[id].earlier - (uses - streamed)
+		count, streamed := counts[id], n.turn.streamed[id]
+		if further := count.own - streamed; further > n.turn.listed[id] {
+			put(&n.turn.listed, id, further)
+		}
+		if streamed == 0 {
+			continue
+		}
+		at, uses := l[idKey{callIDs, id}], len(n.callUses(id))
+		unknown := count.earlier - (uses - streamed)
 		if n.waiting(id) != nil {
-			at.lacks = max(0, streamed-counts[id].own)
+			at.lacks = streamed + n.turn.listed[id] - count.own
 		} else { // no result can be misread, so a call keeps its id if a user's message only follows it
 			unknown = min(unknown, at.places-uses)
 		}

@@ -32,6 +32,7 @@ type toolCall struct {
 	result                string // JSON value; "" if the result had no content
 	interrupted           bool   // the cluster closed it
 	failed                bool   // its result reports an error
+	provisional           bool   // only a snapshot has its result, so a later snapshot or event can replace that
 	startStamp, endStamp  stamp  // of the events that started it and gave its result
 	pending               bool   // its run ended, and the client must send the result
 	run, resultRun        string // for a thread: the runs that made it and answered it
@@ -93,11 +94,11 @@ func (t *toolsFold) take(f *fields, now moment) {
 	case event.TypeRunStarted:
 		t.leaveRun()
 		t.names.withdrawLeftoverCalls(f, t.withdraw)
-		t.listedResults(scan.Member(f.get(fInput), "messages"), now, stamp{})
+		t.inputResults(scan.Member(f.get(fInput), "messages"), now)
 	case event.TypeCustom:
-		t.listedResults(f.takenMessages(), now, stamp{})
+		t.inputResults(f.takenMessages(), now)
 	case event.TypeMessagesSnapshot:
-		t.listedResults(f.get(fMessages), now, f.stamp())
+		t.snapshotResults(f, now)
 	case event.TypeRunFinished:
 		t.finish(f.get(fOutcome))
 	}
@@ -161,7 +162,7 @@ func (t *toolsFold) result(f *fields, now moment) {
 		return
 	}
 	corrects, replaces := message != "" && message == c.resultMessageID, (c.failed || c.interrupted) && c.resultRun != t.run
-	if c.resulted != nil && !corrects && !replaces {
+	if c.resulted != nil && !c.provisional && !corrects && !replaces {
 		return
 	}
 	t.answer(c, message, string(f.get(fContent)), now)
@@ -174,36 +175,8 @@ func (t *toolsFold) result(f *fields, now moment) {
 
 func (t *toolsFold) answer(c *toolCall, messageID, content string, now moment) {
 	t.bytes += len(content) + len(messageID) + len(t.run) - len(c.result) - len(c.resultMessageID) - len(c.resultRun)
-	c.resulted, c.pending, c.resultRun = &now, false, t.run
+	c.resulted, c.pending, c.provisional, c.resultRun = &now, false, false, t.run
 	c.resultMessageID, c.result = messageID, content
-}
-
-// listedResults gives calls their first results from a list of messages. An input has those of the client's tools. Some servers
-// send all results only in snapshots.
-func (t *toolsFold) listedResults(messages []byte, now moment, at stamp) {
-	if len(t.list) == 0 {
-		return
-	}
-	list := scan.Elements(messages)
-	for v, ok := list.Next(); ok; v, ok = list.Next() {
-		id := scan.Member(v, "toolCallId")
-		if !scan.IsString(id) {
-			continue
-		}
-		c := t.byID[string(keyBytes(id))]
-		if c == nil || c.resulted != nil {
-			continue
-		}
-		if m := parseMessage(v); m.role == roleTool && !m.envelope() {
-			t.answer(c, m.id, string(m.appendContent(nil)), now)
-			c.failed, c.endStamp = m.reportsFailure(), at
-		}
-	}
-}
-
-// reportsFailure reports whether a tool message has a mark for a failed call, or AG-UI's error member.
-func (m *message) reportsFailure() bool {
-	return m.meta.set && event.MarksFailure(m.meta.appendJSON(nil)) || len(m.errorText) > len(`""`)
 }
 
 func (t *toolsFold) leaveRun() {

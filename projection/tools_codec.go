@@ -10,6 +10,7 @@ const (
 	callPending     = 1 << 3
 	callAgain       = 1 << 4
 	callFailed      = 1 << 5
+	callProvisional = 1 << 6
 )
 
 // MarshalBinary returns the fold: the calls in order, the numbers of the calls that the current run started, the
@@ -83,6 +84,9 @@ func (e *encoder) toolCall(c *toolCall) {
 	if c.failed {
 		flags |= callFailed
 	}
+	if c.provisional {
+		flags |= callProvisional
+	}
 	e.Byte(flags)
 	for _, s := range []string{c.id, c.name, c.parent, c.sub, c.run, c.resultRun, c.resultMessageID, c.result} {
 		e.Text(s)
@@ -117,7 +121,7 @@ func (d *decoder) toolCall() *toolCall {
 		c.resulted = &m
 	}
 	c.startStamp, c.endStamp = d.stamp(), d.stamp()
-	c.again, c.failed = flags&callAgain != 0, flags&callFailed != 0
+	c.again, c.failed, c.provisional = flags&callAgain != 0, flags&callFailed != 0, flags&callProvisional != 0
 	c.interrupted, c.pending = flags&callInterrupted != 0, flags&callPending != 0
 	return c
 }

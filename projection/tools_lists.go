@@ -1,0 +1,56 @@
+package projection
+
+import (
+	"iter"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+)
+
+// inputResults reads the results of the client's tools from the messages of an input.
+func (t *toolsFold) inputResults(messages []byte, now moment) {
+	for c, m := range t.listedResults(messages, func(c *toolCall) bool { return c.resulted == nil }) {
+		t.answer(c, m.id, string(m.appendContent(nil)), now)
+		c.failed = m.reportsFailure()
+	}
+}
+
+// snapshotResults reads the results in a MESSAGES_SNAPSHOT. Some servers send no others.
+func (t *toolsFold) snapshotResults(f *fields, now moment) {
+	for c, m := range t.listedResults(f.get(fMessages), func(c *toolCall) bool { return c.resulted == nil || c.provisional }) {
+		content := string(m.appendContent(nil))
+		if c.provisional && content == c.result && m.reportsFailure() == c.failed {
+			continue // the snapshot only repeats it
+		}
+		t.answer(c, m.id, content, now)
+		c.provisional, c.failed, c.endStamp = true, m.reportsFailure(), f.stamp()
+	}
+}
+
+// listedResults returns the first result in a list of messages for each call that is wanted. Those of envelopes do not count.
+func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) iter.Seq2[*toolCall, *message] {
+	return func(yield func(*toolCall, *message) bool) {
+		var seen map[*toolCall]bool
+		list := scan.Elements(messages)
+		for v, ok := list.Next(); ok && len(t.list) > 0; v, ok = list.Next() {
+			id := scan.Member(v, "toolCallId")
+			if !scan.IsString(id) {
+				continue
+			}
+			c := t.byID[string(keyBytes(id))]
+			if c == nil || seen[c] || !wanted(c) {
+				continue
+			}
+			if m := parseMessage(v); m.role == roleTool && !m.envelope() {
+				if put(&seen, c, true); !yield(c, m) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// reportsFailure reports whether a tool message has a mark for a failed call, or AG-UI's error member.
+func (m *message) reportsFailure() bool {
+	return m.meta.set && event.MarksFailure(m.meta.appendJSON(nil)) || len(m.errorText) > len(`""`)
+}
