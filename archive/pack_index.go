@@ -167,7 +167,7 @@ func (n *node) writesIndexes() bool { return n.State.Roster().Level >= indexLeve
 // errPackUnread says that the bucket answers, but does not give one pack.
 var errPackUnread = errors.New("the pack cannot be read")
 
-// indexPack writes the tables and then the catalog of a pack, unless it has an intact catalog.
+// indexPack writes the tables and the catalog of a pack, unless it has an intact catalog.
 func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
 	return s.writing.do(ctx, func() error {
 		pack, err := s.State.Pack(id)
@@ -177,24 +177,31 @@ func (s packIndexer) indexPack(ctx context.Context, id event.PackID) error {
 		if cat, err := s.reader.readIndex(ctx, id); cat != nil || err != nil {
 			return err
 		}
-		catalog, rows, err := s.buildIndex(ctx, pack)
-		switch {
+		switch err := s.writeDerived(ctx, pack); {
 		case errors.Is(err, event.ErrArchiveDamaged):
 			s.noteDamaged(id)
 			return nil
 		case errors.Is(err, event.ErrArchiveUnavailable):
 			return errors.Join(errPackUnread, err)
-		case err != nil:
+		default:
 			return err
 		}
-		if err := s.mayWrite(ctx); err != nil {
-			return err
-		}
-		if err := s.writeTables(ctx, pack, rows, nil); err != nil {
-			return err
-		}
-		return s.putIndex(ctx, id, catalog)
 	})
+}
+
+// writeDerived writes the catalog last, because it says that the tables are up to date.
+func (s packIndexer) writeDerived(ctx context.Context, pack *fsm.Pack) error {
+	catalog, rows, err := s.buildIndex(ctx, pack)
+	if err != nil {
+		return err
+	}
+	if err := s.mayWrite(ctx); err != nil {
+		return err
+	}
+	if err := s.writeTables(ctx, pack, rows, nil); err != nil {
+		return err
+	}
+	return s.putIndex(ctx, pack.ID, catalog)
 }
 
 func newCatalog() *index.Builder { return index.NewBuilder(func() error { return nil }) }
