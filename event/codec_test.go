@@ -293,7 +293,7 @@ func TestRefusalsRoundTrip(t *testing.T) {
 		&Diverged{Offset: 3, Stored: []byte(`{"a":1}`), Replayed: []byte(`{"a":2}`), Field: "a", Hint: "why"}, &TooLarge{What: "w", Limit: 1}, &OffsetOutOfRange{Offset: 9, Tail: 3},
 		&InterruptNotPending{InterruptID: "i", Status: InterruptResolved, ByRunID: "r"}, &KeyNotFound{},
 		&NotReady{Wait: &Wait{For: WaitTime, Until: 5}, Agent: "a"}, &QueueFull{Limit: 100},
-		&NotRetryable{RetryLaterStep, "refund#1", "child", &StepNames{[]string{"model#1"}, 2}}, &ThreadNotFound{}, &PreconditionFailed{}, &ScheduleNotFound{}, &AnswerForbidden{InterruptID: "i", Member: "agent", Needs: Grant{May: []Verb{MayWrite}, Thread: "t"}},
+		&NotRetryable{RetryLaterStep, "refund#1", "child", &StepNames{[]string{"model#1"}, 2}, MaxPassedRuns}, &ThreadNotFound{}, &PreconditionFailed{}, &ScheduleNotFound{}, &AnswerForbidden{InterruptID: "i", Member: "agent", Needs: Grant{May: []Verb{MayWrite}, Thread: "t"}},
 	}
 	full = append(full, fullStreamRefusals()...)
 	full = append(full, fullSubscriptionRefusals()...)
