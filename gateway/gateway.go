@@ -10,7 +10,6 @@ import (
 
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/flow"
-	"github.com/runlog/runlog/gateway/replica"
 	"github.com/runlog/runlog/gateway/response"
 	"github.com/runlog/runlog/gateway/streams"
 )
@@ -24,8 +23,6 @@ type Gateway struct {
 	onAnswer  func(r *http.Request, route string, status int)
 	onIgnored func(route, names string)
 	access    *access.Checker // nil: everybody may do everything
-
-	placeholder placeholderGuard
 
 	plain      http.Handler // Gin
 	compressed http.Handler // Gin behind gzip and zstd
@@ -52,9 +49,7 @@ func New(cfg Config) (*Gateway, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	state := &replica.State{Log: cfg.Log, Runs: cfg.Reader, Streams: cfg.Streams, Wait: cfg.ReadWait}
-	g.placeholder = placeholderGuard{runs: cfg.Reader, threads: cfg.Threads, state: state}
-	if g.resources, err = resources(&cfg, state, g.metrics, g.live); err != nil {
+	if g.resources, err = resources(&cfg, g.metrics, g.live); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
 	engine, err := g.newEngine()

@@ -32,7 +32,8 @@ type resource interface {
 }
 
 // resources returns the resources of a node. Each one gets only the parts of the node that it needs.
-func resources(cfg *Config, state *replica.State, m *metrics, live *flow.Live) ([]resource, error) {
+func resources(cfg *Config, m *metrics, live *flow.Live) ([]resource, error) {
+	state := &replica.State{Log: cfg.Log, Runs: cfg.Reader, Streams: cfg.Streams, Wait: cfg.ReadWait}
 	if cfg.Access != nil {
 		led := func() bool {
 			return slices.ContainsFunc(cfg.Cluster.Ready(), func(c Check) bool { return c.Name == "leader" && c.OK })

@@ -33,7 +33,7 @@ func (g *Gateway) routes() (all []route) {
 
 // guarded returns the handler of a route. On a secure node it first checks what the route needs.
 func (g *Gateway) guarded(r *route) request.Handler {
-	handler := nameChecked(r, conditioned(r, g.placeholder.guard(r, filtered(r))))
+	handler := nameChecked(r, conditioned(r, filtered(r)))
 	if g.access == nil {
 		return handler
 	}

@@ -47,6 +47,7 @@ async function tailOf(nodes, runId, from, signal) {
 
 /**
  * follow yields the events of a thread after a cursor, one run after the other. If it is live, it does not end by itself.
+ * Otherwise it ends when a node has no further event, so that suits only a look at the next few.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {{ after?: string, live?: boolean, signal?: AbortSignal, query?: string }} options
