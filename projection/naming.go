@@ -163,6 +163,16 @@ func numbered(id string, count int) string {
 	return id + countMark + strconv.Itoa(count)
 }
 
+// withoutSuffix returns the producer's id of a unique id.
+func withoutSuffix(id string) string {
+	for _, mark := range [...]string{runMark, countMark} {
+		if stem := strings.TrimRight(id, "0123456789"); stem != id && strings.HasSuffix(stem, mark) {
+			id = strings.TrimSuffix(stem, mark)
+		}
+	}
+	return id
+}
+
 // note records an id as used before the current run, unless it is already known.
 func (n *naming) note(space idSpace, id string) {
 	if h := hashID(space, id); n.used[h] == 0 {
@@ -239,6 +249,16 @@ func (n *naming) call(id string) string {
 		return c.name
 	}
 	return n.latest(callIDs, id)
+}
+
+// callOfResult is [naming.call] for a result. A client can have read the id in the projection of one run, where the call has
+// another suffix than in its thread.
+func (n *naming) callOfResult(id string) string {
+	name := n.call(id)
+	if c := n.waiting(withoutSuffix(id)); c != nil && !n.level15 && !n.known(callIDs, name) {
+		return c.name
+	}
+	return name
 }
 
 // addCall adds a new call and returns it.

@@ -71,7 +71,7 @@ func (e *encoder) names(n *naming) {
 	}
 	e.Text(n.turn.userMessage)
 	e.Uint64(n.turn.userContent)
-	for _, counts := range []map[string]int{n.turn.streamed, n.turn.listed} {
+	for _, counts := range []map[string]int{n.turn.streamed, n.turn.continued, n.turn.listed} {
 		e.Uvarint(uint64(len(counts)))
 		for _, id := range sortedKeys(counts) {
 			e.Text(id)
@@ -123,7 +123,7 @@ func (d *decoder) names(n *naming) {
 		}
 	}
 	n.turn.userMessage, n.turn.userContent = d.Text(), d.Uint64()
-	for _, counts := range []*map[string]int{&n.turn.streamed, &n.turn.listed} {
+	for _, counts := range []*map[string]int{&n.turn.streamed, &n.turn.continued, &n.turn.listed} {
 		for range d.count() {
 			id := d.Text()
 			put(counts, id, int(d.Uvarint()))

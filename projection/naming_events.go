@@ -149,6 +149,8 @@ func (r *renaming) callStart(f *fields) {
 	if c == nil {
 		c = r.addCall(id)
 		put(&r.turn.streamed, id, r.turn.streamed[id]+1)
+	} else if r.turn.streamed[id] == 0 {
+		put(&r.turn.continued, id, 1)
 	}
 	if r.restoreCall(c.name) {
 		// The call gets a new message, unless its own one was removed with it and can be created again.
@@ -173,7 +175,7 @@ func (r *renaming) result(f *fields) {
 	if !f.has(fToolCallID) {
 		return
 	}
-	call := r.naming.call(string(f.key(fToolCallID)))
+	call := r.callOfResult(string(f.key(fToolCallID)))
 	r.answer(call)
 	r.set(f.get(fToolCallID), call)
 	if f.has(fMessageID) {

@@ -211,7 +211,7 @@ func (r *renaming) listResult(m listed, callNames map[string]string, snapshot, i
 	case inEarlierTurn:
 		call = r.callOfEarlierTurn(about)
 	default:
-		call = r.naming.call(about)
+		call = r.callOfResult(about)
 	}
 	if snapshot && !r.level15 && !m.older && r.calls[about] != nil {
 		put(&r.turn.completed, hashID(callIDs, call), true)

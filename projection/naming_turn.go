@@ -18,6 +18,7 @@ type turnNames struct {
 	userContent uint64 // a hash of its content, because a snapshot can give it another id
 
 	streamed  map[string]int  // how many calls the run's events have begun, by the producer's id
+	continued map[string]int  // 1 if they have started a call again that has waited for its result since before them
 	listed    map[string]int  // how many further calls of the turn the run's snapshots have had
 	completed map[uint64]bool // the run's calls, hashed, whose results are in its newest snapshot
 }
@@ -70,45 +71,48 @@ func (t *turnNames) find(list []listed) (beginning int) {
 	return beginning
 }
 
-// turnCalls counts the calls with one id in a snapshot.
-type turnCalls struct {
-	earlier int // before the current run's turn
-	own     int // in that turn, except in the messages that are older than the run
-}
-
-func countCalls(list []listed, beginning int) map[string]turnCalls {
-	counts := make(map[string]turnCalls)
+// ownCalls counts by id the calls of a turn, except those in messages that are older than the run. Each id of the snapshot is a key.
+func ownCalls(list []listed, beginning int) map[string]int {
+	counts := make(map[string]int)
 	for i, m := range list {
+		own := 0
+		if i >= beginning && !m.older {
+			own = 1
+		}
 		for _, c := range m.calls {
-			count := counts[string(keyBytes(c))]
-			if i < beginning {
-				count.earlier++
-			} else if !m.older {
-				count.own++
-			}
-			counts[string(keyBytes(c))] = count
+			counts[string(keyBytes(c))] += own
 		}
 	}
 	return counts
+}
+
+// noteOwnCalls takes a result of [ownCalls]. A START that seemed to continue an older call has begun a new one if the turn has
+// a further call with its id.
+func (t *turnNames) noteOwnCalls(id string, own int) {
+	if t.continued[id] > 0 && own > t.streamed[id]+t.listed[id] {
+		put(&t.streamed, id, t.streamed[id]+1)
+		delete(t.continued, id)
+	}
+	if further := own - t.streamed[id]; further > t.listed[id] {
+		put(&t.listed, id, further)
+	}
 }
 
 // separateTurns prepares the lineups of a snapshot, so that only calls of the current run's turn refer to calls that the run has
 // streamed. It returns the index at which that turn begins.
 func (n *naming) separateTurns(list []listed, l lineups) int {
 	beginning := n.turn.find(list)
-	counts := countCalls(list, beginning)
-	for _, id := range sortedKeys(counts) {
-		count, streamed := counts[id], n.turn.streamed[id]
-		if further := count.own - streamed; further > n.turn.listed[id] {
-			put(&n.turn.listed, id, further)
-		}
+	own := ownCalls(list, beginning)
+	for _, id := range sortedKeys(own) {
+		n.turn.noteOwnCalls(id, own[id])
+		streamed := n.turn.streamed[id]
 		if streamed == 0 {
 			continue
 		}
 		at, uses := l[idKey{callIDs, id}], len(n.callUses(id))
-		unknown := count.earlier - (uses - streamed)
+		unknown := at.places - own[id] - (uses - streamed) // calls before the run's own that the conversation lacks
 		if n.waiting(id) != nil {
-			at.lacks = streamed + n.turn.listed[id] - count.own
+			at.lacks = streamed + n.turn.listed[id] - own[id]
 		} else { // no result can be misread, so a call keeps its id if a user's message only follows it
 			unknown = min(unknown, at.places-uses)
 		}

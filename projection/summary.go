@@ -3,7 +3,6 @@ package projection
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/encoding"
@@ -21,14 +20,7 @@ type RunSummary struct {
 // later run then have the same key, whichever form of the id they use. It is persisted.
 type CallKey uint64
 
-func callKey(id string) CallKey {
-	for _, mark := range [...]string{runMark, countMark} {
-		if stem := strings.TrimRight(id, "0123456789"); stem != id && strings.HasSuffix(stem, mark) {
-			id = strings.TrimSuffix(stem, mark)
-		}
-	}
-	return CallKey(hashID(callIDs, id))
-}
+func callKey(id string) CallKey { return CallKey(hashID(callIDs, withoutSuffix(id))) }
 
 // LateResult is the result of a call of an earlier run. A run has such results after a user's approval, and if the
 // client runs the tool.
