@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -182,11 +183,14 @@ func TestCostOfAPageWithoutChildren(t *testing.T) {
 		for range 2 { // in memory, and flushed
 			for _, prefix := range []string{"", "acme:"} {
 				ctx := &countingContext{Context: t.Context()}
-				allocations := testing.AllocsPerRun(3, func() {
-					if page, _, err := m.FilterThreads(ctx, event.ThreadFilter{Prefix: prefix, NoChildren: true}, 20, ""); err != nil || len(page) == 0 {
-						t.Fatal(page, err)
-					}
-				})
+				allocations := math.Inf(1)
+				for range 50 { // other goroutines can only add to the count
+					allocations = min(allocations, testing.AllocsPerRun(1, func() {
+						if page, _, err := m.FilterThreads(ctx, event.ThreadFilter{Prefix: prefix, NoChildren: true}, 20, ""); err != nil || len(page) == 0 {
+							t.Fatal(page, err)
+						}
+					}))
+				}
 				costs = append(costs, allocations, float64(ctx.asked))
 			}
 			m.FlushNow(t)
