@@ -87,15 +87,16 @@ func ownCalls(list []listed, beginning int) map[string]int {
 }
 
 // noteOwnCalls takes a result of [ownCalls]. A START that seemed to continue an older call has begun a new one if the turn has
-// a further call with its id.
-func (t *turnNames) noteOwnCalls(id string, own int) {
-	if t.continued[id] > 0 && own > t.streamed[id]+t.listed[id] {
+// a further call with its id. It reports whether that is so.
+func (t *turnNames) noteOwnCalls(id string, own int) (wasNew bool) {
+	if wasNew = t.continued[id] > 0 && own > t.streamed[id]+t.listed[id]; wasNew {
 		put(&t.streamed, id, t.streamed[id]+1)
 		delete(t.continued, id)
 	}
 	if further := own - t.streamed[id]; further > t.listed[id] {
 		put(&t.listed, id, further)
 	}
+	return wasNew
 }
 
 // separateTurns prepares the lineups of a snapshot, so that only calls of the current run's turn refer to calls that the run has
@@ -104,7 +105,7 @@ func (n *naming) separateTurns(list []listed, l lineups) int {
 	beginning := n.turn.find(list)
 	own := ownCalls(list, beginning)
 	for _, id := range sortedKeys(own) {
-		n.turn.noteOwnCalls(id, own[id])
+		wasNew := n.turn.noteOwnCalls(id, own[id])
 		streamed := n.turn.streamed[id]
 		if streamed == 0 {
 			continue
@@ -116,8 +117,12 @@ func (n *naming) separateTurns(list []listed, l lineups) int {
 		} else { // no result can be misread, so a call keeps its id if a user's message only follows it
 			unknown = min(unknown, at.places-uses)
 		}
+		if wasNew && unknown > 0 { // the new call keeps the unique id, so the older one needs another
+			n.insertCall(id, uses-streamed)
+			unknown--
+		}
 		for range unknown {
-			n.addEarlierCall(id)
+			n.insertCall(id, 0)
 		}
 	}
 	return beginning
@@ -131,11 +136,11 @@ func (n *naming) callUses(id string) []string {
 	return []string{id}
 }
 
-// addEarlierCall adds a call that is older than all known calls with its id.
-func (n *naming) addEarlierCall(id string) {
+// insertCall adds a call of an earlier turn at an index of [naming.callUses].
+func (n *naming) insertCall(id string, at int) {
 	uses := slices.Clone(n.callUses(id))
 	name, _ := n.unique(callIDs, id, len(uses)+1)
-	n.again[idKey{callIDs, id}] = slices.Insert(uses, 0, name)
+	n.again[idKey{callIDs, id}] = slices.Insert(uses, max(0, at), name)
 }
 
 // callOfEarlierTurn returns the unique id of the call for a result of an earlier turn, if the snapshot lacks that call.
@@ -145,7 +150,7 @@ func (n *naming) callOfEarlierTurn(id string) string {
 		return n.call(id)
 	}
 	if len(n.callUses(id)) <= streamed {
-		n.addEarlierCall(id)
+		n.insertCall(id, 0)
 	}
 	uses := n.callUses(id)
 	return uses[max(0, len(uses)-streamed-1)]
