@@ -144,20 +144,25 @@ test("a cancel keeps the text so far", async (t) => {
   assert.equal(shown(reloaded), "slow|re:");
 });
 
-test("a message that is cancelled in the queue ends its call, and is not sent again", async (t) => {
-  const { proceed } = serve(t, "unqueued");
-  const [first, second] = [tab("unqueued"), tab("unqueued")];
-  const answered = ask(first, "slow");
-  await shows(first, "slow|re:");
-  const cancelled = ask(second, "refund");
-  await second.log.cancel((await until("the queue", async () => (await second.log.thread("unqueued")).queued?.[0])).runId);
-  await cancelled;
-  assert.deepEqual(second.messages, []);
-  proceed();
-  await answered;
-  await ask(second, "thanks");
-  assert.equal(shown(second), "slow|re:slow|thanks|re:thanks");
-});
+for (const by of ["cancel", "abortRun"]) {
+  test(`a message that ${by} stops in the queue ends its call, and is not sent again`, async (t) => {
+    const thread = `unqueued-${by}`;
+    const { proceed } = serve(t, thread);
+    const [first, second] = [tab(thread), tab(thread)];
+    const answered = ask(first, "slow");
+    await shows(first, "slow|re:");
+    const cancelled = ask(second, "refund");
+    const { runId } = await until("the queue", async () => (await second.log.thread(thread)).queued?.[0]);
+    await (by === "cancel" ? second.log.cancel(runId) : second.abortRun());
+    await cancelled;
+    if (by === "abortRun") await until("the message has left", () => second.messages.length === 0);
+    assert.deepEqual(second.messages, []);
+    proceed();
+    await answered;
+    await ask(second, "thanks");
+    assert.equal(shown(second), "slow|re:slow|thanks|re:thanks");
+  });
+}
 
 test("the next host finishes the answer", async (t) => {
   const { close } = serve(t, "moved");

@@ -60,7 +60,7 @@ export class ThreadAgent extends HttpAgent {
   }
 
   abortRun() {
-    this._asked?.then(({ runId }) => this.log.cancel(runId), () => {}).catch(console.error); // runAgent() reports a failed submit
+    this._asked?.then(({ runId }) => cancel(this, runId), () => {}).catch(console.error); // runAgent() reports a failed submit
     super.abortRun();
   }
 }
@@ -101,14 +101,38 @@ async function waitForTurn(log, threadId, runId, signal) {
  * @param {AbortSignal} signal
  */
 async function cancelledInQueue(log, { threadId, messages }, runId, signal) {
-  const sent = new Set();
-  for await (const { event } of log.tail(runId, { live: false, signal })) {
-    for (const { id, role } of event.input?.messages ?? []) if (role === "user") sent.add(id);
-  }
+  const sent = await userMessageIds(log, runId, signal);
   const events = [
     { type: "RUN_STARTED", threadId, runId },
     { type: "MESSAGES_SNAPSHOT", messages: messages.filter(({ id }) => !sent.has(id)) },
     { type: "RUN_FINISHED", threadId, runId, outcome: { type: "cancelled" } },
   ];
   return new Response(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(""), { headers: { "Content-Type": "text/event-stream" } });
+}
+
+/**
+ * cancel cancels a run of an agent. If the run has had no turn, the agent loses its user messages, as in `cancelledInQueue`.
+ * @param {ThreadAgent} agent
+ * @param {string} runId
+ */
+async function cancel(agent, runId) {
+  await agent.log.cancel(runId);
+  const { skipped, takenBy } = (await agent.log.run(runId)) ?? {};
+  if (!skipped || takenBy) return;
+  const sent = await userMessageIds(agent.log, runId);
+  agent.setMessages(agent.messages.filter(({ id }) => !sent.has(id)));
+}
+
+/**
+ * userMessageIds returns the ids of the user messages in the input of a run.
+ * @param {PageClient} log
+ * @param {string} runId
+ * @param {AbortSignal} [signal]
+ */
+async function userMessageIds(log, runId, signal) {
+  const ids = new Set();
+  for await (const { event } of log.tail(runId, { live: false, signal })) {
+    for (const { id, role } of event.input?.messages ?? []) if (role === "user") ids.add(id);
+  }
+  return ids;
 }
