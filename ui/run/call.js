@@ -60,7 +60,7 @@ export function toolCall(call, known, result, run, now, decided) {
   const text = result ? contentText(result.content) : "";
   const ofResult = result && statusOfResult(result), stored = known ? outcome(known) : decided ?? ofResult ?? "unfinished";
   const status = decided ?? (ofResult === "denied" ? ofResult : stored);
-  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${stored} ?open=${runs}>
+  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status === "denied" ? status : stored} ?open=${runs}>
     <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>
       <span class="took">${runs ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
         : html`${ms === undefined ? "" : duration(ms)}${label(status)}`}</span>

@@ -32,6 +32,7 @@ function ToolCall({ call, approve }: { call: ToolUIPart | DynamicToolUIPart; app
       {call.state === "output-error" && <pre>{call.errorText}</pre>}
       {call.state === "approval-requested" && (
         <div>
+          {call.approval.requestReason && <p>{call.approval.requestReason}</p>}
           <button className="primary" onClick={() => approve({ id: call.approval.id, approved: true })}>Approve</button>
           <button onClick={() => approve({ id: call.approval.id, approved: false })}>Refuse</button>
         </div>
