@@ -84,6 +84,35 @@ async def test_a_decision_that_does_not_fit_runs_no_tool(
     assert ledger.entries("tool") == []
 
 
+@pytest.mark.parametrize(
+    "payload",
+    [
+        {**APPROVAL, "edited_args": {"euros": 90}},
+        {**payments.YES, "edited_args": {"euros": 90}},
+        {**APPROVAL, "edited_action": {"name": "refund", "args": {"euros": 90}}},
+    ],
+)
+async def test_an_edit_with_another_spelling_runs_no_tool(stage: Stage, payload: Any) -> None:
+    host = runs(agent(Script(rounds=[[REFUND]]), HumanInTheLoopMiddleware({"refund": True})))
+    interrupt_id = await asked_by(stage, host)
+    outcome = await decide(stage, host, interrupt_id, payload, "failed")
+    [end] = await stage.events(outcome.run_id, "RUN_ERROR")
+    assert end["code"] == "edit_not_supported"
+    assert "editedArgs" in end["message"]
+    assert ledger.entries("tool") == []
+    await decide(stage, host, interrupt_id, EDITED)  # it has reopened
+    assert ledger.entries("tool") == ["tool refund 90.0"]
+
+
+@pytest.mark.parametrize("decision", [{"status": "resolved", "payload": {"approved": False}}, {"status": "cancelled"}])
+async def test_a_call_that_allows_no_rejection_fails_a_denial_and_a_cancel(stage: Stage, decision: Any) -> None:
+    host = runs(agent(Script(rounds=[[REFUND]]), HumanInTheLoopMiddleware({"refund": allowing("approve")})))
+    resume = [{"interruptId": await asked_by(stage, host), **decision}]
+    outcome = await stage.turn(host, {"resume": resume}, "failed")
+    assert [end["code"] for end in await stage.events(outcome.run_id, "RUN_ERROR")] == ["agent_failed"]
+    assert ledger.entries("tool") == []
+
+
 @since("langchain", "1.7")
 @pytest.mark.parametrize(("allowed", "payload"), [("edit", APPROVAL), ("approve", EDITED)])
 async def test_a_review_for_each_call_keeps_its_allowed_decisions(stage: Stage, allowed: str, payload: Any) -> None:

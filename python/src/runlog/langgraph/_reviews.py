@@ -36,12 +36,13 @@ def approval_for(interrupt_id: str, review: Json, payload: Any) -> Any:
     """Returns `{"approved": true}` in the middleware's form, and any other payload as it is.
 
     `review` comes from the stored interrupt, so the approval covers the calls that the approver was shown. It raises
-    RunlogError if a call does not allow the decision, or if the middleware would ignore `editedArgs`.
+    RunlogError if a call does not allow the decision, or if the middleware would ignore an edit.
     """
     if not isinstance(payload, dict) or consent_in(payload) is False:
         return payload
+    _check_edit_spelling(interrupt_id, payload)
     edited = payload.get("editedArgs")
-    if payload.get("approved") is not True or payload.keys() & {"decisions", "type"}:
+    if payload.get("approved") is not True or _has_form_of_langchain(payload):
         if edited is not None:
             raise _edit_not_supported(interrupt_id, 'which count only beside {"approved": true}')
         return payload
@@ -74,6 +75,20 @@ def refusal_for(question: Any, answer: Any) -> Any:
     if _is_about_one_call(question):
         return answer if member_of(answer, "type") == "reject" else {"type": "reject"}
     return answer
+
+
+def _has_form_of_langchain(payload: Json) -> bool:
+    return "decisions" in payload or "type" in payload
+
+
+def _check_edit_spelling(interrupt_id: str, payload: Json) -> None:
+    """Raises RunlogError for an edit that nothing reads. The tool would run with the original arguments."""
+    unread = ("edited_args",) if _has_form_of_langchain(payload) else ("edited_args", "edited_action")
+    for field in unread:
+        if payload.get(field) is not None:
+            cause = f"The decision about the interrupt {interrupt_id} has {field}, which the middleware would ignore."
+            remedy = 'Send the arguments as editedArgs, beside {"approved": true}.'
+            raise RunlogError("edit_not_supported", f"{cause} {remedy}")
 
 
 def _decision(interrupt_id: str, call: Json, edited: Any) -> Json:
