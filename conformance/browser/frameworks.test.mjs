@@ -12,7 +12,7 @@ import { compile, compileModule } from "svelte/compiler";
 import { compileScript, parse } from "vue/compiler-sfc";
 import { z } from "zod";
 import { invoke } from "../../js/ai-sdk.js";
-import { runlog } from "../../js/index.js";
+import { PublicError, runlog } from "../../js/index.js";
 import { install } from "../../js/tests/installed.js";
 import { blocksOf } from "../../js/tests/manual.js";
 import { startCluster, until } from "../../js/tests/stage.js";
@@ -72,7 +72,10 @@ const model = {
   doStream: async ({ prompt }) => ({ stream: new ReadableStream({ start: (out) => void requests.push(modelRequest(prompt, out)) }) }),
 };
 const tools = { refund: tool({ inputSchema: z.object({ order: z.number() }), needsApproval: true, execute: ({ order }) => (refunds.push(order), "refunded") }) };
-void log.serve((run) => invoke(run, streamText, { model, tools, stopWhen: stepCountIs(5) }));
+void log.serve((run) => {
+  if (run.messages.at(-1).content === "A novel") throw new PublicError("chat_too_long", "This chat is too long.");
+  return invoke(run, streamText, { model, tools, stopWhen: stepCountIs(5) });
+});
 
 function modelRequest(prompt, out) {
   const id = crypto.randomUUID();
@@ -83,6 +86,7 @@ function modelRequest(prompt, out) {
   return {
     roles: prompt.map(({ role }) => role),
     begin: (delta) => [{ type: "text-start", id }, { type: "text-delta", id, delta }].forEach((part) => out.enqueue(part)),
+    add: (delta) => out.enqueue({ type: "text-delta", id, delta }),
     end: (delta) => finish("stop", { type: "text-delta", id, delta }, { type: "text-end", id }),
     refund: (order) => finish("tool-calls", { type: "tool-call", toolCallId: id, toolName: "refund", input: JSON.stringify({ order }) }),
   };
@@ -113,10 +117,14 @@ async function shows(tab, ...wanted) {
   await until("the messages", async () => JSON.stringify(await lines()) === JSON.stringify(wanted)).catch(async () => assert.deepEqual(await lines(), wanted));
 }
 
-/** say sends a message, and returns the request that the model gets. */
-async function say(tab, text) {
+async function send(tab, text) {
   await tab.getByRole("textbox").fill(text);
   await tab.getByRole("textbox").press("Enter");
+}
+
+/** say sends a message, and returns the request that the model gets. */
+async function say(tab, text) {
+  await send(tab, text);
   return nextRequest();
 }
 
@@ -146,6 +154,46 @@ for (const name of Object.keys(frameworks)) {
       next.begin("See");
       next.end(" you");
       for (const tab of [first, second]) await shows(tab, "Hello", "Good morning", "Bye", "See you");
+    });
+
+    test("a message during a reply waits behind it, and the reply goes on in each tab", async () => {
+      const first = await open("queue"), second = await open("queue"), request = await say(first, "Count");
+      const allShow = (...wanted) => Promise.all([first, second].map((tab) => shows(tab, ...wanted)));
+      request.begin("1");
+      await allShow("Count", "1");
+      await send(first, "Spell");
+      await allShow("Count", "1", "Spell");
+      request.add(" 2");
+      await allShow("Count", "1 2", "Spell");
+      await send(second, "Thanks");
+      await allShow("Count", "1 2", "Spell", "Thanks");
+      await first.reload();
+      request.add(" 3");
+      await allShow("Count", "1 2 3", "Spell", "Thanks");
+      request.end(" 4");
+
+      const next = await nextRequest();
+      next.begin("a");
+      await allShow("Count", "1 2 3 4", "Spell", "a", "Thanks");
+      next.end(" b");
+      const last = await nextRequest();
+      assert.deepEqual(last.roles, ["user", "assistant", "user", "assistant", "user"]);
+      last.begin("Wel");
+      last.end("come");
+      await allShow("Count", "1 2 3 4", "Spell", "a b", "Thanks", "Welcome");
+    });
+
+    test("a public error is shown, also after a reload, until the next message", async () => {
+      const tab = await open("error"), alert = tab.getByRole("alert");
+      await send(tab, "A novel");
+      assert.equal(await alert.textContent(), "This chat is too long.");
+      await tab.reload();
+      assert.equal(await alert.textContent(), "This chat is too long.");
+      const request = await say(tab, "A word");
+      request.begin("Ye");
+      request.end("s");
+      await tab.getByText("Yes").waitFor();
+      assert.equal(await alert.count(), 0);
     });
 
     test("an approval request survives a reload, and the tool runs only after the approval", async () => {
