@@ -121,3 +121,11 @@ test("a card has no Approve if a call allows none, or cannot be shown whole", as
     assert.deepEqual([await card.getByRole("button", { name: "Approve" }).count(), await card.getByRole("button", { name: "Deny" }).count()], [0, 1]);
   }
 });
+
+test("a card has no Deny if a call allows no rejection", async () => {
+  await (await Writer.create("undeniable")).add(asks({ id: "barred", message: review(["search", "{}"], ["wire", "{}", ["approve"]]) }));
+  await applied();
+  const card = (await open("/ui/threads/undeniable")).page.locator(".question");
+  await card.getByText("wire allows no denial.").waitFor();
+  assert.deepEqual([await card.getByRole("button", { name: "Approve" }).count(), await card.getByRole("button", { name: "Deny" }).count()], [1, 0]);
+});

@@ -46,10 +46,16 @@ export function wording(asked) {
 }
 
 /** Says why one approval cannot cover the calls of an interrupt, if that is so. @param {Interrupt} asked */
-function obstacle(asked) {
+function approvalObstacle(asked) {
   const calls = reviewedCalls(asked), barred = calls.find((call) => !call.allowsApproval);
   if (barred) return `${barred.name} allows no approval.`;
   return calls.some((call) => isCut(call.arguments)) ? "A call is too long to show, so it cannot be approved here." : undefined;
+}
+
+/** Says why one denial cannot cover the calls of an interrupt, if that is so. @param {Interrupt} asked */
+function denialObstacle(asked) {
+  const barred = reviewedCalls(asked).find((call) => !call.allowsDenial);
+  return barred && `${barred.name} allows no denial.`;
 }
 
 /** @param {import("./review.js").ShownCall} call */
@@ -145,8 +151,9 @@ export class Cards {
       try { JSON.parse(payload); } catch (error) { return this.frame.notice(`This is not JSON: ${/** @type {Error} */ (error).message}`); }
       this.#choose(asked, { name: "Send", status: "resolved", payload }, ofRun);
     };
-    const why = obstacle(asked);
-    return html`<div class="bar">${why ? html`<span class="dim">${why}</span>` : button(answers.approve)}${button(answers.deny)}
+    /** @param {Answer} answer @param {string | undefined} obstacle */
+    const offer = (answer, obstacle) => obstacle ? html`<span class="dim">${obstacle}</span>` : button(answer);
+    return html`<div class="bar">${offer(answers.approve, approvalObstacle(asked))}${offer(answers.deny, denialObstacle(asked))}
       ${copyCurl(() => curl("/v1/runs", requestOf(asked, this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? answers.approve]))))}
       <details><summary>Another decision</summary><form @submit=${other}>
         <textarea name="answer" aria-label="Decision as JSON" rows="3" spellcheck="false">{"approved": true}</textarea>

@@ -9,6 +9,7 @@ import { indent, valuesIn } from "../text/json.js";
  * @property {string} arguments JSON with the digits that were sent
  * @property {string} description
  * @property {boolean} allowsApproval
+ * @property {boolean} allowsDenial
  */
 
 /** @typedef {Partial<ReviewedCall> & {name: string}} ShownCall */
@@ -22,17 +23,21 @@ export function reviewedCalls({ interrupt: { message } }) {
     if (fields !== "action_requests,review_configs") return [];
     /** @type {{action_name: string, allowed_decisions: string[]}[]} */
     const configs = request.review_configs;
-    const allows = (/** @type {string} */ name) => configs.some((config) => config.action_name === name && config.allowed_decisions.includes("approve"));
+    /** @param {string} name @param {string} decision */
+    const allows = (name, decision) => configs.some((config) => config.action_name === name && config.allowed_decisions.includes(decision));
     return valuesIn(fieldIn(message, "action_requests")).map((call) => callIn(call, allows));
   } catch {
     return []; // it only looks like such a request
   }
 }
 
-/** @param {string} json @param {(name: string) => boolean} allows @returns {ReviewedCall} */
+/** @param {string} json @param {(name: string, decision: string) => boolean} allows @returns {ReviewedCall} */
 function callIn(json, allows) {
   const { name, description } = JSON.parse(json);
-  return { name: String(name), arguments: fieldIn(json, "args"), description: String(description ?? ""), allowsApproval: allows(name) };
+  return {
+    name: String(name), arguments: fieldIn(json, "args"), description: String(description ?? ""),
+    allowsApproval: allows(name, "approve"), allowsDenial: allows(name, "reject"),
+  };
 }
 
 /** Returns the text of a field of an object, or throws. @param {string} json @param {string} name */

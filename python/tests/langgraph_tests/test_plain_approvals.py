@@ -107,10 +107,12 @@ async def test_an_edit_with_another_spelling_runs_no_tool(stage: Stage, payload:
 @pytest.mark.parametrize("decision", [{"status": "resolved", "payload": {"approved": False}}, {"status": "cancelled"}])
 async def test_a_call_that_allows_no_rejection_fails_a_denial_and_a_cancel(stage: Stage, decision: Any) -> None:
     host = runs(agent(Script(rounds=[[REFUND]]), HumanInTheLoopMiddleware({"refund": allowing("approve")})))
-    resume = [{"interruptId": await asked_by(stage, host), **decision}]
-    outcome = await stage.turn(host, {"resume": resume}, "failed")
+    interrupt_id = await asked_by(stage, host)
+    outcome = await stage.turn(host, {"resume": [{"interruptId": interrupt_id, **decision}]}, "failed")
     assert [end["code"] for end in await stage.events(outcome.run_id, "RUN_ERROR")] == ["agent_failed"]
     assert ledger.entries("tool") == []
+    await decide(stage, host, interrupt_id, APPROVAL)  # it has reopened
+    assert ledger.entries("tool") == ["tool refund 900.0"]
 
 
 @since("langchain", "1.7")
