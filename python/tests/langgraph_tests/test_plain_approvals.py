@@ -85,6 +85,19 @@ async def test_a_decision_that_does_not_fit_runs_no_tool(
 
 
 @pytest.mark.parametrize(
+    ("refund", "payload", "paid"),
+    [
+        (True, {**EDITED, "decisions": [DECISIONS["edit"]]}, "tool refund 90.0"),
+        (allowing("approve", "reject"), {**APPROVAL, "editedArgs": {"euros": 900.0}}, "tool refund 900.0"),
+    ],
+)
+async def test_edited_arguments_that_change_nothing(stage: Stage, refund: Any, payload: Any, paid: str) -> None:
+    host = runs(agent(Script(rounds=[[REFUND]]), HumanInTheLoopMiddleware({"refund": refund})))
+    await decide(stage, host, await asked_by(stage, host), payload)
+    assert ledger.entries("tool") == [paid]
+
+
+@pytest.mark.parametrize(
     "payload",
     [
         {**APPROVAL, "edited_args": {"euros": 90}},

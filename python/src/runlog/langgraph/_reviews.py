@@ -4,6 +4,7 @@ Older versions write a reviewer's edit into the model's message. Newer ones keep
 its way to the tool. Deep Agents put the middleware last, so that happens only inside the tool's step.
 """
 
+import json
 from typing import Any
 
 from langgraph.prebuilt.tool_node import ToolCallRequest
@@ -43,16 +44,19 @@ def approval_for(interrupt_id: str, review: Json, payload: Any) -> Any:
     _check_edit_spelling(interrupt_id, payload)
     edited = payload.get("editedArgs")
     if payload.get("approved") is not True or _has_form_of_langchain(payload):
-        if edited is not None:
-            raise _edit_not_supported(interrupt_id, 'which count only beside {"approved": true}')
+        if edited is not None and not _has_edit(payload, edited):
+            raise _edit_not_supported(interrupt_id, 'but neither the same edit nor only {"approved": true}')
         return payload
     if _is_about_one_call(review):  # LangGraph checks it against the allowed decisions, which the request lacks
-        return _decision(interrupt_id, review, edited)
+        return payload | _decision(interrupt_id, review, edited)
 
     calls = review["action_requests"]
+    try:
+        allowed = {config["action_name"]: config["allowed_decisions"] for config in review["review_configs"]}
+    except (KeyError, TypeError):
+        return payload  # a node of the program has raised it, and only its two fields are those of the middleware
     if edited is not None and len(calls) != 1:
         raise _edit_not_supported(interrupt_id, f"but the interrupt has {len(calls)} calls")
-    allowed = {config["action_name"]: config["allowed_decisions"] for config in review["review_configs"]}
     decisions = [_decision(interrupt_id, call, edited) for call in calls]
     for call, decision in zip(calls, decisions, strict=True):
         if decision["type"] in allowed.get(call["name"], ()):
@@ -81,6 +85,24 @@ def _has_form_of_langchain(payload: Json) -> bool:
     return "decisions" in payload or "type" in payload
 
 
+def _has_edit(payload: Json, edited: Any) -> bool:
+    """Returns whether the only decision in a payload of LangChain is an edit with these arguments."""
+    match payload.get("decisions", [payload]):
+        case [{"type": "edit", "edited_action": {"args": args}}]:
+            return _are_same_arguments(args, edited)
+    return False
+
+
+def _are_same_arguments(first: Any, second: Any) -> bool:
+    """A frontend in JavaScript returns 900.0 as 900."""
+
+    def by_value(digits: str) -> int | float:
+        number = float(digits)
+        return int(number) if number.is_integer() else number
+
+    return are_equal(*(json.loads(json.dumps(one), parse_float=by_value) for one in (first, second)))
+
+
 def _check_edit_spelling(interrupt_id: str, payload: Json) -> None:
     """Raises RunlogError for an edit that nothing reads. The tool would run with the original arguments."""
     unread = ("edited_args",) if _has_form_of_langchain(payload) else ("edited_args", "edited_action")
@@ -92,7 +114,7 @@ def _check_edit_spelling(interrupt_id: str, payload: Json) -> None:
 
 
 def _decision(interrupt_id: str, call: Json, edited: Any) -> Json:
-    if edited is None or are_equal(edited, call.get("args")):
+    if edited is None or _are_same_arguments(edited, call.get("args")):
         return {"type": "approve"}
     if not isinstance(edited, dict):
         raise _edit_not_supported(interrupt_id, "which are no object")
