@@ -119,6 +119,7 @@ test("a card has no Approve if a call allows none, or cannot be shown whole", as
     const card = (await open(`/ui/threads/barred-${i}`)).page.locator(".question");
     await card.getByText(reason).waitFor();
     assert.deepEqual([await card.getByRole("button", { name: "Approve" }).count(), await card.getByRole("button", { name: "Deny" }).count()], [0, 1]);
+    assert.equal(await card.locator("textarea").inputValue(), '{"approved": false}');
   }
 });
 

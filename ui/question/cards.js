@@ -153,10 +153,12 @@ export class Cards {
     };
     /** @param {Answer} answer @param {string | undefined} obstacle */
     const offer = (answer, obstacle) => obstacle ? html`<span class="dim">${obstacle}</span>` : button(answer);
+    /** What the command and the form propose. They must not approve what the card cannot. @param {Question} q */
+    const proposal = (q) => approvalObstacle(q) ? answers.deny : answers.approve;
     return html`<div class="bar">${offer(answers.approve, approvalObstacle(asked))}${offer(answers.deny, denialObstacle(asked))}
-      ${copyCurl(() => curl("/v1/runs", requestOf(asked, this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? answers.approve]))))}
+      ${copyCurl(() => curl("/v1/runs", requestOf(asked, this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? proposal(q)]))))}
       <details><summary>Another decision</summary><form @submit=${other}>
-        <textarea name="answer" aria-label="Decision as JSON" rows="3" spellcheck="false">{"approved": true}</textarea>
+        <textarea name="answer" aria-label="Decision as JSON" rows="3" spellcheck="false" .defaultValue=${`{"approved": ${proposal(asked) === answers.approve}}`}></textarea>
         <button aria-disabled=${String(this.#sending)} aria-pressed=${several ? String(chosen?.name === "Send") : nothing}>Send</button> ${withdraw}</form></details></div>`;
   }
 
