@@ -5,6 +5,7 @@ package archived
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -100,6 +101,9 @@ var contentHeaders = []string{
 	"Content-Type", "Cache-Control", "Run-Epoch", "Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed",
 }
 
+// clusterInETag matches the digits by which the ETags of two clusters differ.
+var clusterInETag = regexp.MustCompile(`:\d{20}`)
+
 // send sends a request to a node and reads the whole answer.
 func (c *cluster) send(node int, r request) (a answer) {
 	began := time.Now()
@@ -112,7 +116,7 @@ func (c *cluster) send(node int, r request) (a answer) {
 		}
 	}
 	if strings.Contains(r.path, "/runs/") { // that of a plain stream is random
-		a.header += got.Header.Get("ETag")
+		a.header += clusterInETag.ReplaceAllString(got.Header.Get("ETag"), ":")
 	}
 	return a
 }
