@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -58,5 +60,27 @@ func TestMetadataFilterAsPairs(t *testing.T) {
 		tooMany:                                  "at most 16 filters",
 	} {
 		h.mentions(h.problem(400, "bad_request", "GET", "/v1/runs?"+filter, ""), reason)
+	}
+}
+
+// labelled creates a run and a thread with the same id and metadata.
+func (h *harness) labelled(id, metadata string) {
+	h.t.Helper()
+	h.ask(id, id, `,"metadata":`+metadata)
+	h.must(200, "PATCH", "/v1/threads/"+id, `{"metadata":`+metadata+`}`)
+}
+
+// A generated client sends each name as it stands in the description.
+func TestOpenAPIHasNoPlaceholders(t *testing.T) {
+	t.Parallel()
+	placeholder := regexp.MustCompile(`[.*<{]|\[.+\]|(^|[^A-Za-z])[A-Z]{2,}`)
+	for path, item := range loadOpenAPI(t).Paths.Map() {
+		for _, op := range item.Operations() {
+			for _, p := range slices.Concat(item.Parameters, op.Parameters) {
+				if name := p.Value.Name; name != "Stream-TTL" && name != "Last-Event-ID" && placeholder.MatchString(name) {
+					t.Errorf("%s has the parameter %s", path, name)
+				}
+			}
+		}
 	}
 }
