@@ -374,8 +374,9 @@ async def test_the_host_of_the_later_run_is_killed(
 async def test_the_middleware_and_the_table_of_answers(stage: Stage, payload: Any, means: str) -> None:
     await stage.turn(agent := runs(with_middleware()), "!pay", "waiting")
     [asked] = await stage.interrupts()
-    await stage.turn(agent, answer(asked, payload), "completed" if means == "no" else "failed")  # it needs `decisions`
-    assert keys() == (0, 0)
+    approves = means == "yes" and isinstance(payload, dict)  # the middleware cannot read a bare `true`
+    await stage.turn(agent, answer(asked, payload), "completed" if approves or means == "no" else "failed")
+    assert keys() == ((1, 1) if approves else (0, 0))
 
 
 @pytest.mark.parametrize("payload", [payload for payload, means in ANSWERS if means == "no"], ids=str)
