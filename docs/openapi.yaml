@@ -501,6 +501,7 @@ paths:
         Behind more than 1,000 such runs, the refusal has that number in the field limit.
         With from, there are also no_such_step and cannot_undo. A refusal that force would pass then has again.names: up to 100
         steps that may run again. again.omitted counts the others.
+        keptFailures has the failed steps that may have lost a race, or may have been handled. The retry does not run them again.
       requestBody:
         content:
           application/json:
@@ -509,6 +510,7 @@ paths:
               properties:
                 force: {type: boolean, description: "Needs write on the thread. Finished steps keep their results, and the agent need not call them again."}
                 from: {type: string, description: "Needs write on the thread. The name of a top-level step, such as model#2. It runs again, and so does all that came after it."}
+                retryKept: {type: boolean, description: "Needs write on the thread. The steps that keptFailures would name run again, too. Cannot be used together with from."}
       responses:
         "201": {$ref: "#/components/responses/Created"}
         "200": {$ref: "#/components/responses/Created"}
@@ -2689,7 +2691,7 @@ components:
           schema:
             allOf:
               - $ref: "#/components/schemas/Run"
-              - {type: object, required: [created], properties: {created: {type: boolean}, passedRunIds: {type: array, items: {type: string}, description: "The later runs that a forced retry has passed. Send their messages again."}, skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}}}
+              - {type: object, required: [created], properties: {created: {type: boolean}, passedRunIds: {type: array, items: {type: string}, description: "The later runs that a forced retry has passed. Send their messages again."}, keptFailures: {type: object, required: [names, omitted], description: "The failed steps that a retry keeps by a guess. Only writers get names, up to 100. omitted counts the others.", properties: {names: {type: array, items: {type: string}}, omitted: {type: integer}}}, skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}}}
     Schedule:
       description: The schedule.
       content:

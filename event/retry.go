@@ -80,6 +80,15 @@ type StepNames struct {
 	Omitted int `json:"omitted"`
 }
 
+// MaxNamedSteps limits the names in [StepNames].
+const MaxNamedSteps = 100
+
+// FirstSteps returns the beginning of a list of steps.
+func FirstSteps(names []string) *StepNames {
+	named := min(len(names), MaxNamedSteps)
+	return &StepNames{Names: names[:named], Omitted: len(names) - named}
+}
+
 // Code is not_retryable.
 func (*NotRetryable) Code() string { return CodeNotRetryable }
 
@@ -146,6 +155,11 @@ type RetryNote struct {
 	// ByCause says that the failure that has ended the agent runs again, and that open waits start again. Retries from
 	// before [LevelEndings] lack it, and keep the records with which they began.
 	ByCause bool `json:"byCause,omitempty"`
+	// ByCancel says that a cancel is undone with the failure that has caused it, and that a race counts if the program has
+	// stored it. Retries from before [LevelCancelCauses] lack it, and keep the records with which they began.
+	ByCancel bool `json:"byCancel,omitempty"`
+	// RetryKept also tries the steps in [RetryDoubts] again, here and in the children that the retry continues. It needs ByCancel.
+	RetryKept bool `json:"retryKept,omitempty"`
 	// Forced is [Run.Forced]: the retry passes each [RetryObstacle.Forceable] obstacle, also in the children that it continues.
 	Forced bool `json:"-"`
 	// From names a top-level step. The retry gets what a takeover at its first begin would have got. It needs [LevelLifetimes].
@@ -159,6 +173,12 @@ type RetryNote struct {
 
 // MaxPassedRuns limits [RetryNote.Passed].
 const MaxPassedRuns = 1000
+
+// RetryNoteOf returns the note in the RUN_STARTED of a retry. It is the zero value if there is none.
+func RetryNoteOf(started []byte) (note RetryNote) {
+	_ = json.Unmarshal(scan.Member(scan.Member(started, "metadata"), RetryKey), &note)
+	return note
+}
 
 // PassedBy returns [RetryNote.Passed] from the RUN_STARTED of a retry.
 func PassedBy(started []byte) (runs []RunID) {
@@ -184,6 +204,20 @@ type RetryPlan struct {
 	Input    json.RawMessage
 	Leftover Leftover
 	Passed   []RunID
+
+	// Doubts are the steps that the retry leaves as they are only by a guess.
+	Doubts RetryDoubts
+	// Continued has the steps that run again or go on. The retry continues their children.
+	Continued []string
+}
+
+// RetryDoubts has steps of which the log cannot tell whether the agent has gone on without them, or has run them beside
+// other work.
+type RetryDoubts struct {
+	// Failed have a failure, which the retry keeps. The name of a step in a child begins with that of its call and a slash.
+	Failed []string
+	// Open have no outcome. If such a step has a child that has failed, the retry keeps that failure.
+	Open []string
 }
 
 func decodeAcquireAnyLease(w *wire) Command {

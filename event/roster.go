@@ -52,6 +52,8 @@ const (
 	// LevelSnapshotOrder gives the hosts of runs that begin at this level their messages in the order of a MESSAGES_SNAPSHOT.
 	// It adds no kind.
 	LevelSnapshotOrder Level = 16
+	// LevelCancelCauses lets new retries undo a cancel with the failure that has caused it: see [RetryNote.ByCancel].
+	LevelCancelCauses = LevelSnapshotOrder
 	// LevelCurrent is the highest level that this build can apply.
 	LevelCurrent = LevelSnapshotOrder
 )

@@ -140,7 +140,7 @@ func TestRetryAfterALaterStepNeedsForce(t *testing.T) {
 	h.has(h.host(200, 1, id+"/calls", fmt.Sprintf(calls, key)), "calls.0.ended", "false")
 	again := url.PathEscape(string(decodeReply[event.ClaimResult](t, h.claim(`,"agent":"child"`)).Runs[0].RunID))
 	h.has(h.get("/v1/runs/"+again+"/records?earlier=true&retried=true"),
-		"retried.#.event", `[{"begin":"ship#1"},{"begin":"refund#1"},{"step":"refund#1","value":1}]`, "retried.#.optional", "[true,true]")
+		"retried.#.event", `[{"begin":"ship#1"},{"begin":"refund#1","turn":1},{"step":"refund#1","value":1,"turn":2}]`, "retried.#.optional", "[true,true]")
 }
 
 func TestRetryIsRefusedIfTheChildWouldFailAgain(t *testing.T) {

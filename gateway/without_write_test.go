@@ -252,7 +252,7 @@ func (s *pageScene) send() {
 	case "calls":
 		body = `{"calls":[{"key":"k","agent":"payments"}]}`
 	case "retry":
-		body = s.pick("", "", `{"force":true}`, `{"from":"model#1"}`)
+		body = s.pick("", "", `{"force":true}`, `{"from":"model#1"}`, `{"retryKept":true}`)
 	case ":runId", ":threadId":
 		body = `{"metadata":{"plan":"pro"}}`
 	default:

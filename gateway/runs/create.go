@@ -23,8 +23,7 @@ type createdRun struct {
 	*event.Run
 	Created   bool   `json:"created"`
 	SkippedMs *int64 `json:"skippedMs,omitempty"`
-	// PassedRunIDs is [event.RetryNote.Passed].
-	PassedRunIDs []event.RunID `json:"passedRunIds,omitempty"`
+	retryReport
 }
 
 // createRun is POST /v1/runs. It creates a run, or finds the existing run with that id, or acquires it.
@@ -57,7 +56,7 @@ func (api *API) createRun(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	return api.answerCreation(c, res, nil)
+	return api.answerCreation(c, res, retryReport{})
 }
 
 // create proposes the run that a request object describes.
@@ -91,7 +90,7 @@ func (api *API) asker(ctx context.Context, thread event.ThreadID, interruptID st
 }
 
 // answerCreation answers with the run that a command has created or found.
-func (api *API) answerCreation(c *gin.Context, res event.Result, passed []event.RunID) error {
+func (api *API) answerCreation(c *gin.Context, res event.Result, report retryReport) error {
 	status := http.StatusOK
 	if res.Created {
 		status = http.StatusCreated
@@ -103,7 +102,7 @@ func (api *API) answerCreation(c *gin.Context, res event.Result, passed []event.
 		}
 		c.Writer.Header().Set("Location", "/v1/runs/"+url.PathEscape(string(run.RunID)))
 		api.Leases.Show(run)
-		return createdRun{run, res.Created, api.Leases.Skipped(run), passed}, nil
+		return createdRun{run, res.Created, api.Leases.Skipped(run), report}, nil
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/gin-gonic/gin"
-	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
@@ -23,6 +22,14 @@ type RetryPlanner interface {
 	ChildReader
 	// PlanRetry returns the beginning of the run id, which continues a failed one as note says, or an *event.NotRetryable.
 	PlanRetry(ctx context.Context, failed, id event.RunID, note event.RetryNote) (event.RetryPlan, error)
+}
+
+// retryReport is what the response to a retry has in addition to the run.
+type retryReport struct {
+	// PassedRunIDs is [event.RetryNote.Passed].
+	PassedRunIDs []event.RunID `json:"passedRunIds,omitempty"`
+	// KeptFailures is [event.RetryDoubts.Failed].
+	KeptFailures *event.StepNames `json:"keptFailures,omitempty"`
 }
 
 // retryRun is POST /v1/runs/{runId}/retry. It creates the run that continues a failed one, or finds it.
@@ -48,11 +55,11 @@ func (api *API) retryRun(c *gin.Context) error {
 	}
 	// Only writers may see the names of steps, and decide that it is safe to go on.
 	noWriter := access.Of(ctx).Thread(event.MayWrite, failed.ThreadID)
-	if (note.Forced || note.From != "") && noWriter != nil {
+	if (note.Forced || note.From != "" || note.RetryKept) && noWriter != nil {
 		return noWriter
 	}
 	note.MayPass = note.Forced && api.State.Runs.Roster().Level >= event.LevelIdleRuns
-	cmd, err := retryWith(ctx, api.State, api.Reader, api.Folds, &failed, note)
+	cmd, kept, err := retryWith(ctx, api.State, api.Reader, api.Folds, &failed, note)
 	if refusal, ok := errors.AsType[*event.NotRetryable](err); ok && noWriter != nil {
 		refusal.Step, refusal.ChildRunID = "", ""
 	}
@@ -60,14 +67,23 @@ func (api *API) retryRun(c *gin.Context) error {
 		return err
 	}
 	res, err := api.Log.Write(c, cmd)
-	started := cmd.Started.Raw
+	planned := event.RetryNoteOf(cmd.Started.Raw)
+	stored := planned
 	if err == nil && !res.Created {
-		started, err = api.startOfFound(ctx, res, note.From)
+		stored, err = api.noteOfFound(ctx, res, note)
 	}
 	if err != nil {
 		return err
 	}
-	return api.answerCreation(c, res, event.PassedBy(started))
+	report := retryReport{PassedRunIDs: stored.Passed}
+	switch {
+	case len(kept) == 0, stored.ByCancel != planned.ByCancel, stored.RetryKept != planned.RetryKept, stored.From != "": // that retry has another plan
+	case noWriter != nil:
+		report.KeptFailures = &event.StepNames{Names: []string{}, Omitted: len(kept)}
+	default:
+		report.KeptFailures = event.FirstSteps(kept)
+	}
+	return api.answerCreation(c, res, report)
 }
 
 // maxFromBytes limits the name of the step from which a retry begins.
@@ -83,42 +99,56 @@ func readRetry(c *gin.Context) (note event.RetryNote, err error) {
 	if _, given := o.Get("from"); given && note.From == "" {
 		o.Fail("from", "must be the name of a step, such as model#2")
 	}
+	if note.RetryKept = o.Flag("retryKept", false); note.RetryKept && note.From != "" {
+		o.Fail("retryKept", "cannot be used together with from, which keeps all that came before its step")
+	}
 	return note, o.Err
 }
 
-// startOfFound returns the RUN_STARTED of a retry that existed before the request. It refuses a request from another step.
-func (api *API) startOfFound(ctx context.Context, found event.Result, from string) ([]byte, error) {
+// noteOfFound returns the note of a retry that existed before the request. It refuses a request for something that this retry
+// does not do.
+func (api *API) noteOfFound(ctx context.Context, found event.Result, asked event.RetryNote) (note event.RetryNote, err error) {
 	if err := api.State.Reach(ctx, found.Index); err != nil {
-		return nil, err
+		return note, err
 	}
 	page, err := api.Reader.Records(ctx, found.Run.RunID, 0, 1, 1)
 	if err != nil {
-		return nil, err
+		return note, err
 	}
-	started := page.Records[0].Raw
-	if from != "" && gjson.GetBytes(started, "metadata."+gjson.Escape(event.RetryKey)+".from").Str != from {
-		return nil, &event.NotRetryable{Reason: event.RetryMovedOn}
+	note = event.RetryNoteOf(page.Records[0].Raw)
+	if asked.From != "" && asked.From != note.From || asked.RetryKept && !note.RetryKept {
+		return note, &event.NotRetryable{Reason: event.RetryMovedOn}
 	}
-	return started, nil
+	return note, nil
 }
 
 // Retry returns the command that continues a failed run. The new id has the same prefix as that of the failed run, so the
 // same grants cover it. It passes no later run, because nobody would learn which messages to send again.
 func Retry(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
-	return retryWith(ctx, state, planner, folds, failed, event.RetryNote{Forced: force})
+	cmd, _, err = retryWith(ctx, state, planner, folds, failed, event.RetryNote{Forced: force})
+	return cmd, err
 }
 
-func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, err error) {
+// RetryKept is [Retry] with [event.RetryNote.RetryKept].
+func RetryKept(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, force bool) (cmd event.CreateRun, err error) {
+	cmd, _, err = retryWith(ctx, state, planner, folds, failed, event.RetryNote{Forced: force, RetryKept: true})
+	return cmd, err
+}
+
+// retryWith also returns the failures that the retry keeps by a guess.
+func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, folds *flow.Folds, failed *event.Run, note event.RetryNote) (cmd event.CreateRun, kept []string, err error) {
 	if note.ByCause, err = state.HasLevel(ctx, event.LevelEndings); err != nil {
-		return cmd, err
+		return cmd, nil, err
 	}
-	if note.Forced && !note.ByCause || note.From != "" && state.Runs.Roster().Level < event.LevelLifetimes {
-		return cmd, raftlog.ErrUpgrading
+	level := state.Runs.Roster().Level
+	note.ByCancel = level >= event.LevelCancelCauses
+	if note.Forced && !note.ByCause || note.From != "" && level < event.LevelLifetimes || note.RetryKept && !note.ByCancel {
+		return cmd, nil, raftlog.ErrUpgrading
 	}
 	prefix := string(failed.RunID[:strings.LastIndexAny(string(failed.RunID), ":/")+1])
 	cmd = event.CreateRun{Run: NewID(prefix, ""), Thread: failed.ThreadID, Parent: failed.RunID, Grammar: event.GrammarStrict, Retry: true, Force: note.Forced}
 	if len(cmd.Run) > event.MaxIDBytes {
-		return cmd, response.Invalid("path", "runId", "leaves no room for the id of a retry after its last : or /")
+		return cmd, nil, response.Invalid("path", "runId", "leaves no room for the id of a retry after its last : or /")
 	}
 	var plan event.RetryPlan
 	free, err := folds.Answer(ctx, func(ctx context.Context) (_ []byte, err error) {
@@ -126,7 +156,7 @@ func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, 
 		return nil, err
 	})
 	if err != nil {
-		return cmd, err
+		return cmd, nil, err
 	}
 	free()
 	note.Leftover, note.Passed = plan.Leftover, plan.Passed
@@ -137,5 +167,5 @@ func retryWith(ctx context.Context, state *replica.State, planner RetryPlanner, 
 	if err == nil && note.ByCause { // older clusters have no deferred children
 		err = copyDeferred(ctx, planner, &cmd)
 	}
-	return cmd, err
+	return cmd, plan.Doubts.Failed, err
 }

@@ -40,7 +40,15 @@ func (c retriedCaller) submitRetry(ctx context.Context, key string, child *event
 	if err != nil || slices.Contains(outrun, event.CallOf(key)) {
 		return 0, err
 	}
-	cmd, err := runs.Retry(ctx, c.api.State, c.api.Runs, c.api.Folds, child, c.run.Forced)
+	first, err := c.api.Runs.Records(ctx, c.run.RunID, 0, 1, 1)
+	if err != nil {
+		return 0, err
+	}
+	retry := runs.Retry
+	if event.RetryNoteOf(first.Records[0].Raw).RetryKept {
+		retry = runs.RetryKept
+	}
+	cmd, err := retry(ctx, c.api.State, c.api.Runs, c.api.Folds, child, c.run.Forced)
 	if err != nil {
 		return 0, err
 	}

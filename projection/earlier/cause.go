@@ -63,7 +63,8 @@ func (s *scope) causes(e exception) (causes []*call) {
 func (s *scope) hiddenCause(e exception, insists bool) []*call {
 	return s.lastFailed(func(c *call) bool {
 		_, isTool := callOf(c.name)
-		return c.failures[0].kind != cancel && (insists || e.meant && !isTool && !ofPackage(c.name))
+		wasSeen := c.failures[0].kind != cancel && !c.isCancelled() && !c.lostTo.hasSucceeded()
+		return wasSeen && (insists || e.meant && !isTool && !ofPackage(c.name))
 	})
 }
 

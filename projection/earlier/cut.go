@@ -54,7 +54,7 @@ func (t *trail) goBack(resumes bool) error {
 	if step, stays := t.lastingAfter(at, resumes); stays {
 		return &event.NotRetryable{Reason: event.RetryCannotUndo, Step: step}
 	}
-	t.cut, t.outrun = describeCut(from, marks[at:]), nil
+	t.cut, t.undone = describeCut(from, marks[at:]), undoing{}
 	t.cut.leftover = event.Leftover{Messages: t.withdrawMessages(at), Calls: t.withdrawCalls(at)}
 	t.marks = t.timeline.rewind(at)
 	for _, m := range t.marks {

@@ -8,7 +8,8 @@
 //
 // A retry continues all steps of the failed runs before it. [Retried] gives their records to its host, and [PlanRetry] says
 // whether there can be one. trail.go reads the records, scope.go arranges them, cause.go finds the failures that have ended the
-// agent, and undo.go decides what runs again. For a retry from a step, cut.go goes back in what timeline.go has noted.
+// agent, handling.go and cancels.go the steps without which it has gone on, and undo.go decides what runs again. For a retry from
+// a step, cut.go goes back in what timeline.go has noted.
 //
 // For Find, questions.go decides which runs count, journal.go reads the records of one run, tools.go finds the calls to which
 // they belong, and step.go merges the records of several runs.

@@ -3,6 +3,7 @@ package earlier
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -26,6 +27,16 @@ import (
 //     not continued.
 //   - Waits that were open are left out, so they start again. A run that was only lost keeps them.
 //
+// From level 16 on, the metadata has byCancel, and these rules apply, too:
+//
+//   - A cancel is left out if it came after a failure that is left out. So is the failure of a function whose context such a
+//     failure has cancelled.
+//   - A step that has lost a race by the word of the program keeps its failure or its cancel. Its child is not continued.
+//   - A wait that is over stays if the program has reacted to it.
+//   - With retryKept, the failures that stay only by a guess are left out.
+//   - Calls and cancels for which other steps wait say how long their host has needed.
+//   - Optional records have a turn. Hosts hand over their results in that order, and only then start such a step again.
+//
 // metadata["runlog.retry"] of the new RUN_STARTED lists the messages and calls that the failed run left open, and
 // projections withdraw them. With from, it lists all that came after the first start of that step. If two of these calls
 // had the same id, calls has the id twice. Of the later records, only the begin records of functions stay, as optional.
@@ -43,8 +54,14 @@ func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err err
 		return out, err
 	}
 	out = event.RetriedSteps{Records: []event.RetriedRecord{}, Calls: sortedIDs(t.calls), Results: sortedIDs(t.results)}
-	for _, m := range t.marks {
+	for i, m := range t.marks {
 		content := withoutUsage(scan.Member(x.events[place{m.run, m.offset}], "event"))
+		if t.note.ByCancel {
+			content = withPace(content, m.ms)
+		}
+		if t.note.ByCancel && m.optional && !m.behindCut {
+			content = withNumber(content, "turn", int64(i))
+		}
 		r := event.RetriedRecord{Event: withTimeAgain(content, m.time, retry.StartedAt), Optional: m.optional}
 		for at := m.offset - m.refers; at < m.offset; at++ {
 			r.Events = append(r.Events, x.events[place{m.run, at}])
@@ -54,14 +71,14 @@ func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err err
 	return out, nil
 }
 
-// Outrun returns the steps of the chain that have lost a race against a deadline, and have no end. The agent has gone on, so the
+// Outrun returns the steps of the chain that have lost a race, and have no outcome. The agent has gone on, so the
 // retry leaves their children as they are.
 func Outrun(log Log, chain []*Run, retry *Run) ([]string, error) {
 	t, err := readTrailOf(log, chain, retry)
 	if err != nil {
 		return nil, err
 	}
-	return t.outrun, nil
+	return t.undone.outrun, nil
 }
 
 // PlanRetry returns the beginning of the run id, which continues the chain as note says. causes are the steps whose failures
@@ -81,6 +98,9 @@ func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (pla
 		plan.Leftover.Messages = sortedIDs(t.answers)
 	}
 	plan.Input = t.inputOfRetry(id, chain[len(chain)-1].ID)
+	if note.ByCancel {
+		plan.Doubts, plan.Continued = t.undone.doubts, t.undone.continued
+	}
 	return plan, t.ending.causes, nil
 }
 
@@ -149,6 +169,17 @@ func rewritten(object []byte, change func(name string, value []byte) []byte) []b
 		}
 	}
 	return append(out, '}')
+}
+
+// withNumber returns an object that has a member with that value.
+func withNumber(object []byte, member string, number int64) []byte {
+	out := rewritten(object, func(name string, value []byte) []byte {
+		if name == member {
+			return nil
+		}
+		return value
+	})
+	return fmt.Appendf(appendComma(out[:len(out)-1]), "%q:%d}", member, number)
 }
 
 // appendComma separates the next member or element from the one before it, if there is one.

@@ -14,7 +14,8 @@ import (
 // In these tests a record is a word: +a begins the step a, +a:0 does so after no result, >a does so after its scope has thrown,
 // and @a begins a sleep. =a finishes the step, .a ends the sleep, !a fails the step, ~a cancels it, and *a fails one attempt
 // of it. -a could not store its result. ^text is the exception of the agent. <a,b after a failure names its causes. A ? before a word says that the record is
-// optional. $ is the name of a tool.
+// optional. $ is the name of a tool. ~a:1 cancels after one result. !a~b fails after its context was cancelled, with b as the last
+// outcome before that. #a>b says that a has lost a race to b.
 var recordForms = map[byte]string{
 	'+': `"begin":%q`, '>': `"begin":%q,"late":true`, '@': `"begin":%q,"until":1`, '=': `"step":%q,"value":1`, '.': `"step":%q,"value":null`,
 	'-': `"step":%q,"error":"e:%[1]s","code":"result_not_stored"`,
@@ -22,6 +23,12 @@ var recordForms = map[byte]string{
 }
 
 func recordOf(word string) string {
+	if loser, winner, ok := strings.Cut(word[1:], ">"); ok {
+		return fmt.Sprintf(`{"lost":%q,"to":%q}`, loser, winner)
+	}
+	if name, before, ok := strings.Cut(word[1:], "~"); ok {
+		return fmt.Sprintf(`{"step":%q,"error":"context canceled","cancelledAfter":%q}`, name, before)
+	}
 	word, by, hasCauses := strings.Cut(word, "<")
 	name, seen, hasSeen := strings.Cut(word[1:], ":")
 	if word[0] == '^' {
@@ -67,9 +74,14 @@ func runsOf(words string) (runs [][]string) {
 func checkRetried(t *testing.T, name, words string, log memoryLog, chain []*Run, retry *Run) {
 	t.Helper()
 	want := []event.RetriedRecord{}
-	for word := range strings.FieldsSeq(words) {
+	note, _ := readNote(log, retry)
+	for i, word := range strings.Fields(words) {
 		word, optional := strings.CutPrefix(word, "?")
-		want = append(want, event.RetriedRecord{Event: []byte(recordOf(word)), Optional: optional})
+		content := recordOf(word)
+		if optional && note.ByCancel {
+			content = fmt.Sprintf(`%s,"turn":%d}`, strings.TrimSuffix(content, "}"), i)
+		}
+		want = append(want, event.RetriedRecord{Event: []byte(content), Optional: optional})
 	}
 	steps, err := Retried(log, chain, retry)
 	got, _ := json.Marshal(steps.Records)
@@ -99,8 +111,8 @@ func TestWhatARetryTriesAgain(t *testing.T) {
 		"a retry of a retry":             {"+a !a +b !b | +a =a +b !b +c !c", "+a ?+b +a =a +b ?+c"},
 		"handled only in the retry":      {"+a !a +b !b | +a !a +b =b +c !c", "+a ?+b +a !a +b =b +c"},
 	} {
-		for _, byCause := range []bool{false, true} {
-			log, chain, retry := failedRuns(event.RetryNote{ByCause: byCause}, runsOf(c.failed)...)
+		for _, note := range []event.RetryNote{{}, {ByCause: true}, {ByCause: true, ByCancel: true}} {
+			log, chain, retry := failedRuns(note, runsOf(c.failed)...)
 			checkRetried(t, name, c.want, log, chain, retry)
 		}
 	}
@@ -142,11 +154,13 @@ func TestTheCauseOfAFailureRunsAgain(t *testing.T) {
 		"the loser against a deadline":   {"+a @t .t +b !a !b ^x<b", "", "+a @t .t +b !a"},
 		"a loser that is awaited later":  {"+a @t .t +b =b !a ^x<a", "", "+a @t .t +b =b"},
 	} {
-		log, chain, retry := failedRuns(event.RetryNote{ByCause: true, Forced: true}, runsOf(c.failed)...)
-		checkRetried(t, name, c.want, log, chain, retry)
-		_, _, err := PlanRetry(log, chain, "next", event.RetryNote{ByCause: true})
-		if refusal, _ := errors.AsType[*event.NotRetryable](err); (err != nil) != (c.laterStep != "") || refusal != nil && refusal.Step != c.laterStep {
-			t.Errorf("%s: the plan has the error %v, but the later step is %q", name, err, c.laterStep)
+		for _, byCancel := range []bool{false, true} {
+			log, chain, retry := failedRuns(event.RetryNote{ByCause: true, ByCancel: byCancel, Forced: true}, runsOf(c.failed)...)
+			checkRetried(t, name, c.want, log, chain, retry)
+			_, _, err := PlanRetry(log, chain, "next", event.RetryNote{ByCause: true, ByCancel: byCancel})
+			if refusal, _ := errors.AsType[*event.NotRetryable](err); (err != nil) != (c.laterStep != "") || refusal != nil && refusal.Step != c.laterStep {
+				t.Errorf("%s: the plan has the error %v, but the later step is %q", name, err, c.laterStep)
+			}
 		}
 	}
 }
@@ -156,6 +170,9 @@ func TestOlderRetriesKeepTheirRecords(t *testing.T) {
 	t.Parallel()
 	log, chain, retry := failedRuns(event.RetryNote{}, runsOf("+a @t !a >c =c ^x<a")...)
 	checkRetried(t, "older", "+a @t !a >c =c", log, chain, retry)
+
+	log, chain, retry = failedRuns(event.RetryNote{ByCause: true}, runsOf("+a +b @t .t +c !a ~b:2 ~c:2 ^x<a")...)
+	checkRetried(t, "before level 16", "+a +b @t .t +c ~b:2", log, chain, retry)
 }
 
 func TestALostRunKeepsItsSleep(t *testing.T) {
@@ -206,6 +223,8 @@ func FuzzRetried(f *testing.F) {
 	f.Add(`{"begin":"a#1"}`, `{"step":"a#1","value":1,"usage":[{}],"notes":[{"usage":{}},{"metadata":{}}]}`, `{"step":"/","error":""}`)
 	f.Add(`{"retry":"a#1/b#1"}`, `{"cancelled":"a#1//"}`, `{"step":"tool:c#1","result":"text","notes":3}`)
 	f.Add(`{"step":"a#1","error":"e","by":["a#1",3]}`, `{"begin":"t#1","until":1,"late":true}`, `{"failure":{"message":"e"},"by":{}}`)
+	f.Add(`{"begin":"a#1"}`, `{"lost":"a#1","to":"a#1"}`, `{"cancelled":"a#1","seen":7,"ms":"x"}`)
+	f.Add(`{"step":"a#1","value":1}`, `{"cancelled":"a#1","seen":-2}`, `{"step":"b#1","error":"e","cancelledAfter":"a#1"}`)
 	f.Fuzz(func(t *testing.T, a, b, c string) {
 		finished := 0
 		for _, content := range []string{a, b, c} {
@@ -216,7 +235,7 @@ func FuzzRetried(f *testing.F) {
 				finished++
 			}
 		}
-		steps, err := Retried(failedRuns(event.RetryNote{ByCause: true, Forced: true}, []string{a, b}, []string{c}))
+		steps, err := Retried(failedRuns(event.RetryNote{ByCause: true, ByCancel: true, Forced: true}, []string{a, b}, []string{c}))
 		for _, r := range steps.Records {
 			var members map[string]any
 			if json.Unmarshal(r.Event, &members) != nil || members["usage"] != nil {

@@ -12,23 +12,29 @@ type mark struct {
 	record
 	run      *Run
 	time     event.Time
-	again    bool // it is a "retry" record: the step's function starts anew
-	optional bool // see [event.RetriedRecord]
+	again    bool  // it is a "retry" record: the step's function starts anew
+	optional bool  // see [event.RetriedRecord]
+	ms       int64 // see [pace]
 
 	// These are places in the [timeline], or 0. A cut before them takes the change back.
 	undoneAt, optionalAt int
 
-	// These are of a begin.
-	seen      int  // how many results its call had got, or -1 if it does not say
-	late      bool // the function of its scope had thrown already
-	timer     bool // the step waits until a time
-	once      bool // the step must not run again. Older hosts do not say that
-	behindCut bool // it only counts as an attempt
+	// These are of a begin. A cancel has seen, too.
+	seen      int    // how many results its call had got, or -1 if it does not say
+	lostTo    string // the step whose result has ended a race that this step has lost
+	late      bool   // the function of its scope had thrown already
+	timer     bool   // the step waits until a time
+	once      bool   // the step must not run again. Older hosts do not say that
+	behindCut bool   // it only counts as an attempt
 
 	// These are of an outcome.
 	null   bool      // its value is null
 	empty  bool      // its value is null or [], as that of a wait whose time is over
 	thrown exception // of a failure
+
+	// These are of a function that has failed after the cancel of its context.
+	cancelled      bool
+	cancelledAfter string // the last outcome that its scope had got at the cancel, or ""
 }
 
 // parseMark returns nil if content has no form that a retry needs.
@@ -41,11 +47,11 @@ func parseMark(run *Run, content []byte, at event.Offset) *mark {
 		return nil
 	}
 	m := &mark{record: *r, run: run, seen: -1}
+	if seen, err := strconv.Atoi(string(scan.Member(content, "seen"))); err == nil && seen >= 0 {
+		m.seen = seen
+	}
 	switch m.kind {
 	case begin:
-		if seen, err := strconv.Atoi(string(scan.Member(content, "seen"))); err == nil {
-			m.seen = seen
-		}
 		m.late, m.timer = string(scan.Member(content, "late")) == "true", scan.Member(content, "until") != nil
 		m.once = string(scan.Member(content, "once")) == "true"
 	case success:
@@ -54,6 +60,8 @@ func parseMark(run *Run, content []byte, at event.Offset) *mark {
 		m.empty = m.null || string(value) == "[]"
 	case failure:
 		m.thrown = exception{text: textOf(content, "error"), by: namesOf(content)}
+		after := scan.Member(content, "cancelledAfter")
+		m.cancelled, m.cancelledAfter = scan.IsString(after), text(after)
 	}
 	return m
 }
@@ -76,9 +84,9 @@ func (m moment) orLater(other moment) moment {
 
 // scope has the steps of the agent, or of one attempt of a step's function.
 type scope struct {
-	calls   []*call
-	byName  map[string]*call
-	results int
+	calls    []*call
+	byName   map[string]*call
+	outcomes []*call // those that its function has got, in their order
 }
 
 // call is a step in its scope.
@@ -94,14 +102,20 @@ type call struct {
 	result         *mark   // it has finished with this record
 	built          bool    // it or a step inside it has finished
 	inherited      bool    // it is a tool that has failed in an earlier attempt of its scope
+
+	// These need [event.RetryNote.ByCancel].
+	cancel         *mark // the record that says that the program has cancelled it
+	cancelledAfter *call // the last outcome that the function had got then, or nil
+	lostTo         *call // as in its begin
 }
 
 // maxNameBytes limits the work for one record. Steps with longer names count as steps of the agent.
 const maxNameBytes = 4096
 
 // agentScope arranges the records of failed runs by their scopes.
-func agentScope(marks []*mark, byCause bool) *scope {
+func agentScope(marks []*mark, note event.RetryNote) *scope {
 	agent := &scope{}
+	losses := map[*call]string{}
 	for i, m := range marks {
 		path := agent.pathTo(m.name)
 		c := path[len(path)-1]
@@ -110,10 +124,20 @@ func agentScope(marks []*mark, byCause bool) *scope {
 			outer.built = outer.built || m.kind == success && c.begun
 		}
 		// A retry continues a call or a wait without a new begin. If the old one is optional, only the outcome shows the call.
-		if byCause && c.begun && !c.ordered && m.kind.isOutcome() && !m.optional {
-			c.called, c.ordered = moment{i, c.in.results}, true
+		if note.ByCause && c.begun && !c.ordered && m.kind.isOutcome() && !m.optional {
+			c.called, c.ordered = moment{i, len(c.in.outcomes)}, true
 		}
-		c.take(m, i)
+		if note.ByCancel {
+			c.takeByCancel(m, i)
+		} else {
+			c.take(m, i)
+		}
+		if note.ByCancel && m.lostTo != "" && !m.behindCut {
+			losses[c] = m.lostTo
+		}
+	}
+	for c, winner := range losses { // in any order: each step has its own
+		c.lostTo = c.in.byName[winner]
 	}
 	return agent
 }
@@ -140,21 +164,21 @@ func (c *call) take(m *mark, place int) {
 		c.inner.beginAnew()
 	case m.kind == begin:
 		if c.begun, c.timer = true, c.timer || m.timer; !c.ordered {
-			c.called, c.ordered, c.late = moment{place, c.in.results}, !m.optional, m.late
+			c.called, c.ordered, c.late = moment{place, len(c.in.outcomes)}, !m.optional, m.late
 			if m.seen >= 0 {
 				c.called.results = m.seen
 			}
 		}
 	default:
 		if c.begun && m.kind != cancel && !m.optional {
-			c.in.results++
+			c.in.outcomes = append(c.in.outcomes, c)
 		}
 		if m.kind != success {
 			c.failures = append(c.failures, m)
 		} else if c.result = m; c.failed() {
 			return
 		}
-		c.ended = moment{place, c.in.results}
+		c.ended = moment{place, len(c.in.outcomes)}
 	}
 }
 
@@ -176,6 +200,12 @@ func (s *scope) beginAnew() {
 }
 
 func (c *call) failed() bool { return len(c.failures) > 0 }
+
+// hasSucceeded reports whether the function has got a result from the step. c can be nil.
+func (c *call) hasSucceeded() bool { return c != nil && c.result != nil && !c.failed() }
+
+// isOver reports whether the step is a wait that has come to its time.
+func (c *call) isOver() bool { return c.timer && c.result != nil && c.result.empty }
 
 // open reports whether the step has no end.
 func (c *call) open() bool { return c.result == nil && !c.failed() }

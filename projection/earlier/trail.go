@@ -1,7 +1,6 @@
 package earlier
 
 import (
-	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -24,8 +23,9 @@ type trail struct {
 	thrown                  *exception      // by its agent
 	cutOff                  string          // the last call with an interrupted result. After a timeout, that result counts only with a record
 	ending                  ending
-	cut                     Cut      // if the note has From
-	outrun                  []string // see [undoing]
+	cut                     Cut // if the note has From
+	undone                  undoing
+	pace                    pace
 	openMessages, openCalls map[string]bool
 	answers                 map[string]bool // all messages that its agent has said
 	chunked                 map[string]bool // messages that have no END. A finished step ends them
@@ -66,7 +66,7 @@ func readTrail(log Log, chain []*Run, last event.RetryNote) (_ *trail, err error
 // readNote returns the note in the first event of a retry.
 func readNote(log Log, retry *Run) (note event.RetryNote, err error) {
 	err = log.Read(retry, 0, func(e event.Record) bool {
-		_ = json.Unmarshal(scan.Member(scan.Member(e.Raw, "metadata"), event.RetryKey), &note) // without one, the zero value is right
+		note = event.RetryNoteOf(e.Raw)
 		return false
 	})
 	note.Forced = retry.Forced
@@ -80,6 +80,7 @@ func (t *trail) read(log Log, r *Run, isFirst bool) error {
 		return err
 	}
 	t.openMessages, t.openCalls, t.answers, t.thrown = map[string]bool{}, map[string]bool{}, map[string]bool{}, nil
+	t.pace = pace{}
 	return log.Read(r, 0, func(e event.Record) bool {
 		if isFirst && t.input == nil && textOf(e.Raw, "type") == "RUN_STARTED" {
 			t.input = slices.Clone(scan.Member(e.Raw, "input"))
@@ -93,7 +94,7 @@ func (t *trail) read(log Log, r *Run, isFirst bool) error {
 
 // undo removes the records that the retry of r does not get. stalled says that r was a retry that has stored no step.
 func (t *trail) undo(r *Run, stalled bool) {
-	agent := agentScope(t.marks, t.note.ByCause)
+	agent := agentScope(t.marks, t.note)
 	var causes []*call
 	if t.note.ByCause && t.thrown != nil {
 		causes = agent.causes(*t.thrown)
@@ -103,10 +104,10 @@ func (t *trail) undo(r *Run, stalled bool) {
 	}
 	t.ending = ending{}
 	agent.addTo(&t.ending, causes)
-	u := undoing{byCause: t.note.ByCause, lost: r.lackedHost()}
-	u.undo(agent, causes)
-	if t.outrun = u.outrun; r.TimedOut {
-		t.ending.causes = slices.DeleteFunc(agent.cutOff(), func(name string) bool { return slices.Contains(t.outrun, name) })
+	t.undone = undoing{note: t.note, lost: r.lackedHost()}
+	t.undone.undo(agent, causes, never.place)
+	if r.TimedOut {
+		t.ending.causes = slices.DeleteFunc(agent.cutOff(), func(name string) bool { return slices.Contains(t.undone.outrun, name) })
 	}
 	for _, m := range t.marks {
 		if id, isTool := callOf(m.name); isTool && m.kind.isOutcome() {
@@ -164,7 +165,11 @@ func (t *trail) take(r *Run, e event.Record) {
 		if scan.Member(content, "takes") != nil {
 			t.timeline.takenAt = t.timeline.now()
 		}
+		if loser := textOf(content, "lost"); loser != "" {
+			t.noteLoss(loser, textOf(content, "to"))
+		}
 		if m := parseMark(r, content, e.Offset); m != nil {
+			t.pace.take(m, e)
 			m.time, t.timeline.marks = e.Time, append(t.timeline.marks, m)
 			if id, isTool := callOf(m.name); isTool && id == t.cutOff && m.kind.isOutcome() {
 				t.addResult(id)
@@ -199,6 +204,16 @@ func (t *trail) take(r *Run, e event.Record) {
 			t.cutOff = call
 		} else {
 			t.addResult(call)
+		}
+	}
+}
+
+// noteLoss notes in the last begin of a step that it has lost a race.
+func (t *trail) noteLoss(loser, winner string) {
+	for _, m := range slices.Backward(t.marks) {
+		if m.name == loser && m.begins() {
+			m.lostTo = winner
+			return
 		}
 	}
 }

@@ -3,66 +3,105 @@ package earlier
 import (
 	"math"
 	"slices"
+
+	"github.com/runlog/runlog/event"
 )
 
 // A retry tries the failures again that have ended the agent. It also tries another failed step again, unless the agent has
-// gone on without it: a later step has built on the failure, or the step has lost a race against a deadline. A step has built
-// on a failure if it was called after it, in the same scope, and it or a step inside it has finished. Cancels and interruptions
-// count as failures. A step whose function has returned is never tried again.
+// gone on without it: see handling.go. Cancels and interruptions count as failures. A step whose function has returned is
+// never tried again.
 
 // never is after all records.
 var never = moment{math.MaxInt, math.MaxInt}
 
 // undoing sets undone and optional in the records of failed runs.
 type undoing struct {
-	byCause bool     // see [event.RetryNote]
-	lost    bool     // the run has only lacked a host, so its waits go on
-	outrun  []string // the result: the steps without an end that have lost a race against a deadline
+	note event.RetryNote
+	lost bool // the run has only lacked a host, so its waits go on
+
+	// These are the result.
+	outrun    []string // the steps without an outcome that have lost a race, or may have
+	doubts    event.RetryDoubts
+	continued []string // the steps that run again, or go on
 }
 
-// undo decides about the steps of a scope whose function runs again. causes are those whose failures have ended it.
-func (u *undoing) undo(s *scope, causes []*call) {
-	built, outrun := s.lastBuilt(causes, u.byCause), s.outrun()
-	first := never // of the failures that are tried again
-	var again []*call
+// undo decides about the steps of a scope whose function runs again. causes are those whose failures have ended it. If the
+// step around it was cancelled, since is the place of the failure that may have caused this.
+func (u *undoing) undo(s *scope, causes []*call, since int) {
+	h := s.handling(causes, u.note)
+	again, first := u.choose(s, h, causes, since)
 	for _, c := range s.calls {
-		var inner []*call
-		switch {
-		case slices.ContainsFunc(c.failures, func(m *mark) bool { return m.final }):
+		if !again[c] {
 			continue
-		case slices.Contains(causes, c):
-			inner = c.inner.causes(c.thrown())
-		case c.inherited, c.failed() && built.after(c.ended), c.result != nil && !c.failed():
-			continue
-		case u.byCause && outrun(c) && c.failed():
-			continue
-		case u.byCause && outrun(c):
-			u.outrun = append(u.outrun, c.name)
 		}
 		for _, m := range c.failures {
 			m.undone = true
 		}
-		if c.failed() && c.ended.place < first.place {
-			first = c.ended
+		var inner []*call
+		if slices.Contains(causes, c) {
+			inner = c.inner.causes(c.thrown())
 		}
-		again = append(again, c)
-		u.undo(&c.inner, inner)
+		if c.isCancelled() {
+			u.undo(&c.inner, inner, min(since, first.place))
+		} else {
+			u.undo(&c.inner, inner, never.place)
+		}
 	}
 	for _, c := range s.calls {
-		if c.begun && (u.byCause || !c.built) && c.called.after(first) {
+		if c.begun && (u.note.ByCause || !c.built) && c.called.after(first) {
 			for _, m := range c.marks {
 				m.optional = true
 			}
 		}
 		// A deadline that has passed meanwhile must not win against the step that is tried again.
-		if c.timer && c.result != nil && c.result.empty && c.ended.place > first.place && u.byCause {
+		hasPassed := c.isOver() && c.ended.place > first.place && !h.hasReactedTo(c)
+		isOpen := again[c] && c.timer && c.result == nil && (!u.lost || first != never)
+		if (hasPassed || isOpen) && u.note.ByCause {
 			c.forget()
 		}
 	}
-	for _, c := range again {
-		if c.timer && c.result == nil && (!u.lost || first != never) && u.byCause {
-			c.forget()
+}
+
+// choose returns the steps that run again or go on, and the first of their failures.
+func (u *undoing) choose(s *scope, h *handling, causes []*call, since int) (again map[*call]bool, first moment) {
+	again, first = map[*call]bool{}, never
+	add := func(c *call) {
+		if again[c] = true; c.failed() && c.ended.place < first.place {
+			first = c.ended
 		}
+	}
+	verdicts := make(map[*call]verdict, len(s.calls))
+	for _, c := range s.calls {
+		if verdicts[c] = h.verdict(c); verdicts[c] == repeat || c.open() || verdicts[c] == doubt && u.note.RetryKept {
+			add(c)
+		}
+	}
+	// A cancel that stays must happen again, or the run diverges. So each cancel goes that a failure can have caused. If the
+	// step has lost a race after all, the replay lets the program cancel it before it starts.
+	for _, c := range s.calls {
+		if u.note.ByCancel && verdicts[c] != settled && c.mayBeCancelledBy(first, since) {
+			add(c)
+		}
+	}
+	for _, c := range s.calls {
+		u.report(c, verdicts[c], again[c])
+	}
+	return again, first
+}
+
+// report adds a step to the result.
+func (u *undoing) report(c *call, v verdict, again bool) {
+	hasOutcome := c.failed() && !c.hasCancel()
+	isDoubt := v == doubt || v == loser && again && c.hasCancel() // only the replay shows whether that cancel comes again
+	switch {
+	case again && (hasOutcome || v == repeat || v == handled), isDoubt && u.note.RetryKept:
+		u.continued = append(u.continued, c.name)
+	case isDoubt && hasOutcome:
+		u.doubts.Failed = append(u.doubts.Failed, c.name)
+	case isDoubt:
+		u.outrun, u.doubts.Open = append(u.outrun, c.name), append(u.doubts.Open, c.name)
+	case v == loser && c.open():
+		u.outrun = append(u.outrun, c.name)
 	}
 }
 
@@ -70,34 +109,5 @@ func (u *undoing) undo(s *scope, causes []*call) {
 func (c *call) forget() {
 	for _, m := range c.marks {
 		m.undone = m.undone || m.name == c.name && (m.kind != success || m.empty)
-	}
-}
-
-// lastBuilt returns the latest call that has led to a finished step. What began after the end of the function does not count.
-func (s *scope) lastBuilt(causes []*call, byCause bool) (built moment) {
-	for _, c := range s.calls {
-		if c.built && !(byCause && c.late) && (len(causes) == 0 || !c.called.after(causes[0].ended)) {
-			built = built.orLater(c.called)
-		}
-	}
-	return built
-}
-
-// outrun returns a test for steps that have lost a race against a deadline: a wait that was called together with the step
-// has come to its time first, and the function has then called a further step.
-func (s *scope) outrun() func(*call) bool {
-	var last moment
-	deadlines := map[int]moment{} // the first one, by the number of results before its call
-	for _, c := range s.calls {
-		if c.ordered && !c.late {
-			last = last.orLater(c.called)
-		}
-		if old, ok := deadlines[c.called.results]; c.timer && c.result != nil && c.result.empty && (!ok || c.ended.place < old.place) {
-			deadlines[c.called.results] = c.ended
-		}
-	}
-	return func(c *call) bool {
-		deadline, ok := deadlines[c.called.results]
-		return ok && c.ordered && !c.timer && last.after(deadline) && (c.open() || c.ended.place > deadline.place)
 	}
 }

@@ -29,6 +29,7 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 	var calls []event.CallID
 	var thread event.ThreadID
 	var after state.Sequel
+	var children []failedCall
 	err = rd.withChain(ctx, failed, func(log *earlierLog, chain []*earlier.Run) (err error) {
 		last := log.reads[chain[len(chain)-1]].Run
 		var cleaned bool
@@ -65,17 +66,22 @@ func (rd *RetryReader) PlanRetry(ctx context.Context, failed, id event.RunID, no
 			thread = last.Thread
 			calls, err = rd.callsOf(log, chain[0], causes)
 		}
+		if err == nil {
+			children, err = rd.failedCalls(log, chain[0], slices.Concat(plan.Doubts.Open, plan.Continued))
+		}
 		return err
 	})
+	plans := &childPlans{reader: rd, note: note, byChild: map[event.RunID]childPlan{}}
 	for i := 0; i < len(calls) && err == nil; i++ {
-		err = rd.checkChild(ctx, calls[i].Thread(thread), causes[i], note)
+		err = rd.checkChild(ctx, calls[i].Thread(thread), causes[i], plans)
 	}
-	plan.Passed = after.Passed
+	if err != nil {
+		return plan, err
+	}
+	kept, err := plans.keptFailures(ctx, children, plan.Doubts)
+	plan.Passed, plan.Doubts.Failed = after.Passed, append(plan.Doubts.Failed, kept...)
 	return plan, err
 }
-
-// maxNamedSteps limits the steps that a refusal lists.
-const maxNamedSteps = 100
 
 // planCut plans a retry from a step. It asks for force only if that helps.
 func (rd *RetryReader) planCut(log *earlierLog, chain []*earlier.Run, id event.RunID, note event.RetryNote, cleaned bool) (event.RetryPlan, error) {
@@ -94,8 +100,7 @@ func (rd *RetryReader) planCut(log *earlierLog, chain []*earlier.Run, id event.R
 			return plan, &event.NotRetryable{Reason: event.RetryCannotUndo, Step: cut.Steps[i]}
 		}
 	}
-	named := min(len(cut.Steps), maxNamedSteps)
-	again := &event.StepNames{Names: cut.Steps[:named], Omitted: len(cut.Steps) - named}
+	again := event.FirstSteps(cut.Steps)
 	switch {
 	case note.Forced:
 	case cleaned:
@@ -144,7 +149,7 @@ func (rd *RetryReader) wasMade(call event.CallID, from event.ThreadID) (bool, er
 }
 
 // checkChild refuses the retry of a run whose step has failed, if that step is a call that would get the same failure again.
-func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, step string, note event.RetryNote) error {
+func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, step string, plans *childPlans) error {
 	var child event.RunID
 	stays := false    // the call has an end that no retry changes
 	cleaning := false // a host can get a cleanup of the child before the retry continues that child
@@ -174,7 +179,7 @@ func (rd *RetryReader) checkChild(ctx context.Context, thread event.ThreadID, st
 	case cleaning:
 		return &event.NotRetryable{Reason: event.RetryCleanedUp, ChildRunID: child}
 	}
-	_, err = rd.PlanRetry(ctx, child, child, note)
+	_, err = plans.of(ctx, child)
 	refusal, refused := errors.AsType[*event.NotRetryable](err)
 	switch {
 	case !refused:

@@ -63,7 +63,7 @@ var routes = map[string]Route{
 	"GET /v1/runs/:runId":             {Query: words("at waitMs", freshRun)},
 	"PATCH /v1/runs/:runId":           {Fields: words("metadata retainMs")},
 	"POST /v1/runs/:runId/cancel":     {Fields: words("reason withinMs questions")},
-	"POST /v1/runs/:runId/retry":      {Fields: words("force from")},
+	"POST /v1/runs/:runId/retry":      {Fields: words("force from retryKept")},
 	"GET /v1/runs/:runId/first-input": {Query: words(fresh)},
 	"POST /v1/runs/:runId/wait":       {Fields: words("until message calls waitMs")},
 	"POST /v1/runs/:runId/calls":      {Fields: words("calls")},
