@@ -38,6 +38,14 @@ func (c *Client) RetryFrom(ctx context.Context, id event.RunID, from string, for
 	return c.sendRetry(ctx, id, event.LevelLifetimes, "a retry from a step", body)
 }
 
+// RetryKept is like [Client.Retry], but also tries the failures again that [CreatedRun.KeptFailures] would name. The log cannot
+// tell whether such a step has run beside other work, or whether the agent has gone on without it. So check that no fallback has
+// replaced it. force is as in [Client.ForceRetry]. The credential also needs the verb write.
+func (c *Client) RetryKept(ctx context.Context, id event.RunID, force bool) (CreatedRun, error) {
+	body := fmt.Appendf(nil, `{"retryKept":true,"force":%t}`, force)
+	return c.sendRetry(ctx, id, event.LevelCancelCauses, "a retry of kept failures", body)
+}
+
 func (c *Client) sendRetry(ctx context.Context, id event.RunID, level event.Level, feature string, body []byte) (CreatedRun, error) {
 	var run CreatedRun
 	a, err := c.doSince(ctx, level, feature, &call{method: http.MethodPost, path: runPath(id, "/retry"), body: body, repeatable: true})

@@ -93,6 +93,8 @@ type CreatedRun struct {
 	SkippedMs *int64 `json:"skippedMs,omitempty"`
 	// PassedRunIDs has the later runs that a forced retry has passed. The retry does not get their messages, so send them again.
 	PassedRunIDs []event.RunID `json:"passedRunIds,omitempty"`
+	// KeptFailures has the failed steps that a retry does not try again only by a guess, or is nil. See [Client.RetryKept].
+	KeptFailures *event.StepNames `json:"keptFailures,omitempty"`
 }
 
 // CreateRun creates a run. If the run already exists in the same thread, CreateRun returns it, and acquires its

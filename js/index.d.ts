@@ -915,8 +915,13 @@ export declare class Runlog {
    * runs that have ended without a step, a child, a tool call or a reply. They are in `passedRunIds`: send their messages again.
    *
    * `from` names a top-level step, such as `"model#2"`. That step runs again, too, and so does all that came after it. Nothing is undone.
+   *
+   * `keptFailures` has the failed steps that may have lost a race, or may have been handled. Only `retryKept` runs them again.
    */
-  retry<T = any>(runId: RunId<T>, options?: { force?: boolean; from?: string; signal?: AbortSignal }): Promise<{ runId: RunId<T>; threadId: string; passedRunIds?: string[] }>;
+  retry<T = any>(
+    runId: RunId<T>,
+    options?: { force?: boolean; from?: string; retryKept?: boolean; signal?: AbortSignal },
+  ): Promise<{ runId: RunId<T>; threadId: string; passedRunIds?: string[]; keptFailures?: { names: string[]; omitted: number } }>;
   /**
    * Claims the runs that were created without a host, and answers them, also if the process that began an answer has died. Any
    * number of processes can serve. Resolves after `drain`, `close` or `idleMs`, or when the signal aborts. Rejects if the

@@ -76,6 +76,7 @@ func resultOf[T any](ctx context.Context, t task, do body) (result T, err error)
 		return result, err
 	}
 	r.Step = t.name() // an earlier run can have had another name for it
+	t.outer.noteOutcome(r.Step)
 	value, err := r.outcome(t.callID != "")
 	if err != nil {
 		return result, err

@@ -38,6 +38,8 @@ type record struct {
 	Code  string          `json:"code,omitempty"`
 	RunID event.RunID     `json:"runId,omitempty"` // of a child
 	By    []string        `json:"by,omitempty"`    // the steps whose errors are in it
+	// CancelledAfter is set if the context of the function was cancelled. It names the last outcome before that, or is empty.
+	CancelledAfter *string `json:"cancelledAfter,omitempty"`
 
 	// The following describe the attempt that ends with the record.
 	Stack  string          `json:"stack,omitempty"`

@@ -77,6 +77,9 @@ func (t task) attempts(ctx context.Context, begin record, fn work) (record, erro
 	if t.outer.execution.probe != nil {
 		fn = t.probedWork(fn)
 	}
+	cancelledAfter, stop := t.outer.watchCancel(ctx)
+	defer stop()
+	t.cancelledAfter = cancelledAfter
 	for {
 		if t.past.failures > 0 && !t.past.cutOff() {
 			w := &wait{until: t.outer.execution.clock.stored(t.past.until, t.past.stamp), retries: true}

@@ -38,10 +38,11 @@ type scope struct {
 	resuming int  // those of them that continue a wait of an earlier host, and are not parked yet
 	done     bool // returned is closed
 
-	mu      sync.Mutex
-	uses    map[string]int
-	changes map[string]func() (bool, error)
-	notes   []note
+	mu          sync.Mutex
+	uses        map[string]int
+	changes     map[string]func() (bool, error)
+	notes       []note
+	lastOutcome string // the name of its step
 }
 
 // source is where a step first began. It is in an earlier run for a tool that this run continues, and for the steps in it.

@@ -17,7 +17,8 @@ type task struct {
 	waits   bool          // it is a sleep, an inbox or a call
 	timeout time.Duration // of each attempt, or of a child. 0: none
 
-	resumed func() // see [activity.resume]
+	resumed        func()         // see [activity.resume]
+	cancelledAfter func() *string // see [scope.watchCancel]. It is nil before the first attempt
 
 	// The following are set by inherit.
 	past           past
@@ -152,6 +153,9 @@ func (t task) interrupt(begin record) (record, error) {
 
 // storeFailure stores the first events of a failure, the result of its call, and its record.
 func (t task) storeFailure(r record, before []event.Event) (record, error) {
+	if r.Error != nil && t.cancelledAfter != nil {
+		r.CancelledAfter = t.cancelledAfter()
+	}
 	if t.callID != "" {
 		mark := "failed"
 		if r.Interrupted {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
@@ -20,20 +21,22 @@ type retryCmd struct {
 	Status event.Status `help:"Only runs with this status: failed or lost." enum:",failed,lost" default:"" env:"-" file:"-" placeholder:"STATUS"`
 	Caller event.RunID  `type:"word" help:"Only the children of this run. The other filters skip children, because the retry of a caller continues them." env:"-" file:"-" placeholder:"RUN"`
 	cli.Selection
-	From   *string `help:"Also run this step again, and all that came after it. runlog steps shows the names, such as model#2." env:"-" file:"-" placeholder:"STEP"`
-	Force  bool    `help:"Also retry runs whose work a later step or a deferred child may have undone. Finished steps keep their results, except those after --from. Also pass later runs that have done nothing." env:"-" file:"-"`
-	Output string  `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
+	From      *string `help:"Also run this step again, and all that came after it. runlog steps shows the names, such as model#2." env:"-" file:"-" placeholder:"STEP"`
+	Force     bool    `help:"Also retry runs whose work a later step or a deferred child may have undone. Finished steps keep their results, except those after --from. Also pass later runs that have done nothing." env:"-" file:"-"`
+	RetryKept bool    `help:"Also try the failed steps again that may have lost a race, or may have been handled. Without it, the output names them." env:"-" file:"-"`
+	Output    string  `short:"o" enum:"text,json" default:"text" help:"text, or json: one run per line."`
 }
 
 // retried is what has become of one run.
 type retried struct {
 	RunID event.RunID `json:"runId"`
 	// Outcome is "retried", "exists", "refused" or "selected".
-	Outcome string        `json:"outcome"`
-	Retry   event.RunID   `json:"retryRunId,omitempty"`
-	Passed  []event.RunID `json:"passedRunIds,omitempty"`
-	Reason  string        `json:"reason,omitempty"`
-	Detail  string        `json:"detail,omitempty"`
+	Outcome string           `json:"outcome"`
+	Retry   event.RunID      `json:"retryRunId,omitempty"`
+	Passed  []event.RunID    `json:"passedRunIds,omitempty"`
+	Kept    *event.StepNames `json:"keptFailures,omitempty"`
+	Reason  string           `json:"reason,omitempty"`
+	Detail  string           `json:"detail,omitempty"`
 }
 
 // Run retries the runs one after another. A refusal is a failure only for a run that the user has named.
@@ -41,6 +44,9 @@ func (c *retryCmd) Run(ctx context.Context, t *cli.Terminal) error {
 	filtered := c.query() != event.RunQuery{}
 	if c.From != nil && (filtered || *c.From == "") {
 		return cli.UsageError("--from needs the name of a step, and the ids of runs in place of filters")
+	}
+	if c.From != nil && c.RetryKept {
+		return cli.UsageError("--retry-kept cannot be used together with --from")
 	}
 	if err := c.Check(len(c.Runs) > 0, filtered); err != nil {
 		return err
@@ -130,15 +136,17 @@ func (c *retryCmd) retry(ctx context.Context, cl *client.Client, id event.RunID)
 		return retried{RunID: id, Outcome: "refused", Reason: p.Code, Detail: p.Error()}, nil
 	}
 	if run.Created {
-		return retried{RunID: id, Outcome: "retried", Retry: run.RunID, Passed: run.PassedRunIDs}, err
+		return retried{RunID: id, Outcome: "retried", Retry: run.RunID, Passed: run.PassedRunIDs, Kept: run.KeptFailures}, err
 	}
-	return retried{RunID: id, Outcome: "exists", Retry: run.RunID, Passed: run.PassedRunIDs}, err
+	return retried{RunID: id, Outcome: "exists", Retry: run.RunID, Passed: run.PassedRunIDs, Kept: run.KeptFailures}, err
 }
 
 func (c *retryCmd) send(ctx context.Context, cl *client.Client, id event.RunID) (client.CreatedRun, error) {
 	switch {
 	case c.From != nil:
 		return cl.RetryFrom(ctx, id, *c.From, c.Force)
+	case c.RetryKept:
+		return cl.RetryKept(ctx, id, c.Force)
 	case c.Force:
 		return cl.ForceRetry(ctx, id)
 	}
@@ -162,6 +170,18 @@ func (c *retryCmd) print(t *cli.Terminal, r retried) error {
 	for _, id := range r.Passed {
 		text += "\n  passed " + cli.OneLine(string(id)) + ": send its message again, with a new key"
 	}
+	if r.Kept != nil {
+		text += "\n  " + keptLine(r.Kept)
+	}
 	_, err := fmt.Fprintln(t.Out, text)
 	return err
+}
+
+// keptLine names the failures that a retry keeps. A credential without write gets only their number.
+func keptLine(kept *event.StepNames) string {
+	line := "keeps " + cli.Plural(uint64(len(kept.Names)+kept.Omitted), "failure")
+	if len(kept.Names) > 0 {
+		line += " (" + cli.OneLine(strings.Join(kept.Names, ", ")) + ")"
+	}
+	return line + ": if the retry fails because of that, retry it with --retry-kept"
 }

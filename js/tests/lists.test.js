@@ -176,3 +176,20 @@ it("a forced retry names the runs that it passes", async () => {
   const { runId, passedRunIds } = await log.retry(order.runId, { force: true });
   assert.deepEqual([passedRunIds, await log.result(runId)], [["webhook"], { retryOf: order.runId }]);
 });
+
+it("a retry names the failures that it keeps, and retryKept tries them again", async () => {
+  /** @param {string} threadId */
+  async function failedRun(threadId) {
+    const { runId, done } = await log.record(async (run) => {
+      const polled = run.sleep("pause", 1).then(() => run.step("poll", () => "pending"));
+      const pay = () => polled.then(() => Promise.reject(new Error("down")));
+      const payments = [run.step("rent", pay), run.step("fee", pay)];
+      await Promise.allSettled(payments);
+      await payments[0];
+    }, { threadId });
+    await done;
+    return runId;
+  }
+  assert.deepEqual((await log.retry(await failedRun("keeps"))).keptFailures, { names: ["fee#1"], omitted: 0 });
+  assert.equal((await log.retry(await failedRun("repeats"), { retryKept: true })).keptFailures, undefined);
+});

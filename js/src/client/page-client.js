@@ -4,7 +4,7 @@ import { connectBranch, connectThread } from "../cluster/connect.js";
 import { copiesOf } from "../cluster/copies.js";
 import { filterQuery } from "../cluster/filter.js";
 import { readBranch, readThread } from "../cluster/history.js";
-import { Level, changesLevel, endingsLevel, idleRunsLevel, jobsLevel, lifetimesLevel, retriesLevel } from "../cluster/level.js";
+import { Level, cancelCausesLevel, changesLevel, endingsLevel, idleRunsLevel, jobsLevel, lifetimesLevel, retriesLevel } from "../cluster/level.js";
 import { list } from "../cluster/lists.js";
 import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
@@ -53,15 +53,19 @@ export class PageClient {
   /** @type {Client["retry"]} */
   async retry(failed, options) {
     if (typeof options === "boolean") throw wrong("the second argument of retry", "an object such as { force: true }", options);
-    const { force: given, from, signal } = checkOptions("retry", options);
+    const { force: given, from, retryKept: keptGiven, signal } = checkOptions("retry", options);
     checkName("the run of retry", failed ?? null);
     checkName("from", from);
     const force = flagOf("force", given);
+    const retryKept = flagOf("retryKept", keptGiven) || undefined;
+    if (retryKept) await this._level.need(cancelCausesLevel, "the option retryKept", signal);
     if (from) await this._level.need(lifetimesLevel, "a retry from a step", signal);
     await this._level.need(force ? endingsLevel : retriesLevel, force ? "the option force" : "retry", signal);
-    const { runId, threadId, passedRunIds } = await this._nodes.json(runPath(this._tenant.inCluster(failed), "/retry"), { method: "POST", json: { force, from }, signal });
+    const path = runPath(this._tenant.inCluster(failed), "/retry");
+    const request = { method: "POST", json: { force, from, retryKept }, signal };
+    const { runId, threadId, passedRunIds, keptFailures } = await this._nodes.json(path, request);
     const passed = passedRunIds && { passedRunIds: passedRunIds.map((/** @type {string} */ id) => this._tenant.inProgram(id)) };
-    return this._tenant.received({ runId, threadId, ...passed });
+    return this._tenant.received({ runId, threadId, ...passed, ...(keptFailures && { keptFailures }) });
   }
 
   /**

@@ -15,6 +15,8 @@ export const changesLevel = 12;
 export const lifetimesLevel = 13;
 /** The level of a cluster that lists threads without children. */
 export const idleRunsLevel = 15;
+/** The level with the option `retryKept`. */
+export const cancelCausesLevel = 16;
 /** The level of the nodes that this package was released with. */
 export const packageLevel = 16;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */

@@ -17,7 +17,7 @@ export const optionNames = /** @type {const} */ ({
   record: ["runId", "threadId", "input", "onTakeover", "result", "waitMs", "onBusy", "parentRunId", "metadata", "leaseMs", "takeoverMs", "signal"],
   ask,
   submit: ["threadId", "key", "shownRunId", "parentRunId", "agent", "limit", "timeoutMs", "retainMs", "metadata", "takeoverMs", "keepWaiting", "priority", "signal"],
-  retry: ["force", "from", "signal"],
+  retry: ["force", "from", "retryKept", "signal"],
   serve: ["prefix", "agent", "concurrency", "idleMs", "onTakeover", "result", "summarize", "onEnd", "signal"],
   handler: ["workMs", "withinMs", "prefix", "agent", "concurrency", "idleMs", "onTakeover", "result", "summarize", "onEnd"],
   check: ["agent", "prefix", "max", "summarize", "signal"],

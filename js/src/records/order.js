@@ -2,6 +2,7 @@
 import { RunlogError } from "../error.js";
 import { afterTurn, longestTimerMs, quickTurns, turn } from "../platform/pause.js";
 import { EarlyCalls, withoutNumber } from "./early-calls.js";
+import { OptionalResults } from "./optional-results.js";
 import { Replies, isModelCall } from "./replies.js";
 
 /**
@@ -56,6 +57,8 @@ export class Order {
   #limit;
   /** @type {(() => void) | undefined} */
   #quickTurn;
+  /** @type {OptionalResults | undefined} */
+  #optional;
 
   /**
    * @param {Stored[]} records
@@ -136,15 +139,17 @@ export class Order {
    * place in the order.
    * @param {string} name
    * @param {() => void} handOver
+   * @param {number} [turn] of such a result
    */
-  stored(name, handOver) {
+  stored(name, handOver, turn) {
     const step = this.#recorded.get(name);
     const reached = () => {
       this.#open--;
       handOver();
     };
     if (step?.hasResult && !step.passed && this.#replaying) this.#wait(step, reached);
-    else afterTurn(reached);
+    else if (turn === undefined) afterTurn(reached);
+    else (this.#optional ??= new OptionalResults()).add(turn, reached);
   }
 
   /** replayed resolves when this host has made all recorded calls, and has got all stored results. */

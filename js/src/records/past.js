@@ -21,6 +21,7 @@ import { typesKey } from "../values.js";
  * @property {Usage[]} [usage] the tokens of this attempt, without those of the steps inside it
  * @property {boolean} [interrupted]
  * @property {boolean} [retried] it is from a run that this one retries. The journal adds this
+ * @property {number} [turn] its place among the optional records of such runs. The node adds this
  * @property {Note[]} [notes] what the step has added to the end of the run
  * @property {import("../context/context.js").Changed} [context] what the step has changed in the context of its framework
  * @typedef {import("./order.js").Stored & { record: any, optional?: boolean, joined?: boolean }} Stored `optional`: the step began after a failure that a retry

@@ -81,7 +81,7 @@ export class Performer {
         return settle(true, error);
       }
       settle(false, value);
-    });
+    }, record.turn);
   }
 
   /**

@@ -5,7 +5,7 @@ from datetime import datetime
 from typing import Literal, TypedDict, get_args
 
 from ._clock import wall_time
-from ._cluster._levels import DAILY_WORK, ENDINGS, JOBS, LIFETIMES, QUEUES, Levels
+from ._cluster._levels import CANCEL_CAUSES, DAILY_WORK, ENDINGS, JOBS, LIFETIMES, QUEUES, Levels
 from ._cluster._lists import time_of_date
 from ._cluster._nodes import Nodes, milliseconds, run_path
 from ._errors import RunlogError
@@ -52,15 +52,17 @@ class Asking:
                 raise
         return await self._create(body, headers)  # the credential can have another value than this package's default
 
-    async def retry(self, run_id: str, *, force: bool, from_step: str | None) -> tuple[str, list[str]]:
-        """Creates the retry of a run, unless it exists. Returns its id, and those of the runs that it has passed."""
+    async def retry(self, run_id: str, *, force: bool, from_step: str | None, retry_kept: bool) -> Json:
+        """Creates the retry of a run, unless it exists. Returns the response."""
         await self._levels.require(DAILY_WORK, "a retry")
         if force:
             await self._levels.require(ENDINGS, "force")
         if from_step is not None:
             await self._levels.require(LIFETIMES, "a retry from a step")
-        run = await self._nodes.send("POST", run_path(run_id, "/retry"), {"force": force, "from": from_step})
-        return str(run["runId"]), run.get("passedRunIds", [])
+        if retry_kept:
+            await self._levels.require(CANCEL_CAUSES, "retry_kept")
+        body = {"force": force, "from": from_step, "retryKept": retry_kept or None}
+        return await self._nodes.send("POST", run_path(run_id, "/retry"), body)
 
     async def is_open(self) -> bool:
         """Returns whether the cluster has no access control."""

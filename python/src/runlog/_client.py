@@ -467,13 +467,19 @@ class Client:
 
     @overload
     async def retry(
-        self, run_id: RunId[Result], *, force: bool = False, from_step: str | None = None
+        self, run_id: RunId[Result], *, force: bool = False, from_step: str | None = None, retry_kept: bool = False
     ) -> RunId[Result]: ...
     @overload
-    async def retry(self, run_id: str, *, force: Literal[True], from_step: str | None = None) -> RunId[Any]: ...
+    async def retry(
+        self, run_id: str, *, force: Literal[True], from_step: str | None = None, retry_kept: bool = False
+    ) -> RunId[Any]: ...
     @overload
-    async def retry(self, run_id: str, *, force: bool = False, from_step: str | None = None) -> str: ...
-    async def retry(self, run_id: str, *, force: bool = False, from_step: str | None = None) -> str:
+    async def retry(
+        self, run_id: str, *, force: bool = False, from_step: str | None = None, retry_kept: bool = False
+    ) -> str: ...
+    async def retry(
+        self, run_id: str, *, force: bool = False, from_step: str | None = None, retry_kept: bool = False
+    ) -> str:
         """Creates a run that continues a failed or lost one, and returns its id. Finished steps do not run again.
 
         A second call returns the same run. If the run has another status, or its thread has gone on, this raises
@@ -485,15 +491,22 @@ class Client:
 
         `from_step` names a top-level step, such as "model#2". That step runs again, too, and so does all that came
         after it. Nothing is undone.
+
+        The retry keeps the failures of steps that may have lost a race, or may have been handled. If there are such
+        steps, the returned id is a RunId that names them in `kept_failures`. `retry_kept` runs them again, too.
         """
-        created, passed = await self._session.asking.retry(
-            self._tenant.in_cluster(run_id), force=flag_of(force, "force"), from_step=from_step
+        run = await self._session.asking.retry(
+            self._tenant.in_cluster(run_id),
+            force=flag_of(force, "force"),
+            from_step=from_step,
+            retry_kept=flag_of(retry_kept, "retry_kept"),
         )
-        created, agent = self._tenant.in_program(created), agent_of_id(run_id)
-        if not force:
+        created, agent = self._tenant.in_program(run["runId"]), agent_of_id(run_id)
+        if not force and "keptFailures" not in run:
             return typed_id(created, agent)
         retry: RunId[Any] = RunId(created)
-        retry.passed_run_ids = tuple(map(self._tenant.in_program, passed))
+        retry.passed_run_ids = tuple(map(self._tenant.in_program, run.get("passedRunIds", ())))
+        retry.kept_failures = tuple(run.get("keptFailures", {}).get("names", ()))
         if agent:
             retry.agent = agent
         return retry

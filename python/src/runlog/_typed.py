@@ -43,12 +43,14 @@ class TypedAgent(Generic[Input, Result]):
 
 
 class RunId(str, Generic[Result]):
-    """The id of a run of a TypedAgent, or of a forced retry. `Client.result` finds the type of the result in it."""
+    """The id of a run of a TypedAgent, or of a retry. `Client.result` finds the type of the result in it."""
 
     agent: TypedAgent[Any, Result]
     """The retry of a plain id lacks it."""
     passed_run_ids: tuple[str, ...] = ()
     """The later runs that a forced retry has passed. The retry does not get their messages."""
+    kept_failures: tuple[str, ...] = ()
+    """Up to 100 failed steps that a retry runs again only with `retry_kept`. Only a writer gets their names."""
 
 
 AnyAgent = str | TypedAgent[Any, Any]

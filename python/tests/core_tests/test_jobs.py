@@ -1,5 +1,6 @@
 """The options for jobs. The tests of the cluster have the rules of the queue."""
 
+import asyncio
 from typing import Any
 
 import pytest
@@ -45,6 +46,32 @@ async def test_wrong_values_are_refused(stage: Stage) -> None:
         await stage.ask(keep_waiting=text)
     with pytest.raises(ValueError, match="priority must be"):
         await stage.ask(priority="urgent")
+
+
+async def test_a_retry_names_the_failures_that_it_keeps(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        polled = asyncio.Event()
+
+        async def pay(_: runlog.Step) -> None:
+            await polled.wait()
+            raise ValueError("down")
+
+        async def poll() -> None:
+            await run.sleep("pause", 0.001)
+            await run.step("poll", lambda _: "pending")
+            polled.set()
+
+        rent, *_ = await asyncio.gather(run.step("rent", pay), run.step("fee", pay), poll(), return_exceptions=True)
+        assert isinstance(rent, Exception)
+        raise rent
+
+    async with runlog.Client(stage.cluster.urls) as log:
+        keeps = await log.retry((await log.record(agent)).run_id)
+        assert isinstance(keeps, runlog.RunId)
+        assert keeps.kept_failures == ("fee#1",)
+        repeats = await log.retry((await log.record(agent)).run_id, retry_kept=True)
+        assert type(repeats) is str
+        await asyncio.gather(log.cancel(keeps), log.cancel(repeats))
 
 
 async def test_a_forced_retry_names_the_runs_that_it_passes(stage: Stage) -> None:

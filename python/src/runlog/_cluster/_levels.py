@@ -20,6 +20,8 @@ LIFETIMES = 13
 """The level with questions that have `expects`, and with the options of a deletion."""
 IDLE_RUNS = 15
 """The level that lists threads without children."""
+CANCEL_CAUSES = 16
+"""The level with the option `retry_kept`."""
 
 _UPGRADE_TIME = 3.0  # a new cluster needs a moment to learn the versions of its nodes
 

@@ -9,6 +9,7 @@ from .._errors import RunlogError
 from .._events import Json
 from ._early_calls import EarlyCalls
 from ._entries import Entry, scope_of
+from ._optional import OptionalResults
 from ._replies import Replies, is_model_call
 
 GRACE = 10.0
@@ -60,6 +61,8 @@ class ByName:
         """The answers of `Run.changed`."""
         self.deciding = 0
         """The number of races that are choosing their winner. No result may overtake them."""
+        self.last_outcome = ""
+        """The step whose result or failure the code has got last."""
         self._unused: dict[str, set[str]] = {"call": {*self.recorded}, "cancel": set(), "result": set()}
 
     @property
@@ -94,6 +97,9 @@ class ByName:
     async def stored_result(self, name: str, *, finished: bool) -> None:
         """Returns when a step may hand over its stored result, or may run if it has none."""
 
+    async def optional_result(self, turn: float) -> None:
+        """Returns when a step may hand over a result that has no place in the order."""
+
     async def new_result(self, name: str) -> None:
         """Returns when a step may hand over the result that it has just stored."""
 
@@ -127,7 +133,7 @@ class Order(ByName):
         self._entered = time.monotonic()
         self._seen = 0  # the number of results that were handed over
         self._open: dict[str, int] = {}  # `_seen` at the call of each step that has not ended
-        self._line = asyncio.Lock()
+        self._line, self._optional = asyncio.Lock(), OptionalResults(_after_reactions)
         self._replaying, self._pausing = bool(entries), False
         self._waiting: dict[object, asyncio.Future[None]] = {}
         self._limit: asyncio.TimerHandle | None = None
@@ -175,6 +181,9 @@ class Order(ByName):
         elif not (self._is_next(name) and await self._take_next()):
             await self._wait(name)  # a step that was cancelled waits until that happens again
         del self._open[name]
+
+    async def optional_result(self, turn: float) -> None:
+        await self._optional.wait(turn)
 
     async def new_result(self, name: str) -> None:
         async with self._line:

@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Sequence
 from typing import Any
 
 from .._events import step_record
+from .._records._entries import scope_of
 from .._records._order import Order
 from .._runtime._agent_tasks import cancel_again, this_task
 from .._runtime._calling import cancel_during
@@ -49,7 +50,19 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
         execution.writer.stream(step_record({"begin": name}))
         execution.writer.stream(step_record(record := {"step": name, "value": index, "dismissed": dismissed}))
         execution.journal.note_inner_outcome(record)
+    if _has_returned(winner):
+        _store_losses(execution, {*own} - {winner})
     return index, winner.result()
+
+
+def _store_losses(execution: Execution, losers: set[Racer]) -> None:
+    """Tells a retry which steps have lost. Nobody can await them any more, so their failures are not tried again."""
+    order = execution.scopes.order()
+    if not order.last_outcome or order.behind:
+        return
+    for step, racers in execution.racing_steps.items():
+        if scope_of(step) == scope_of(order.last_outcome) and not losers.isdisjoint(racers):
+            execution.writer.stream(step_record({"lost": step, "to": order.last_outcome}))
 
 
 def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:

@@ -1,6 +1,7 @@
 """One call of a step, from the call to its result."""
 
 import asyncio
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Any
@@ -11,6 +12,7 @@ from .._records._earlier import EarlierStep, value_of
 from .._records._failures import error_of, failed_result
 from .._records._order import Order
 from ._execution import Execution
+from ._inboxes import racers_around
 from ._wait import Abandoned
 
 _MAX_LATE_CALLS = 100  # an agent that calls so many steps after the verdict catches it in a loop
@@ -45,12 +47,15 @@ class Task(ABC):
             await progress.refuse(refusal)
         running = progress.begin_step(self.name, self._outer)
         execution.waits.begin_step(self.name, of_agent=not self._outer)
+        if racers := racers_around.get():
+            execution.racing_steps[self.name] = racers
         try:
             with execution.hold.probe.step(self.name, repeat=self._repeat, ordered=isinstance(self.order, Order)):
                 return await self._finish_or_note()
         except Abandoned:
             pass
         finally:
+            execution.racing_steps.pop(self.name, None)
             execution.waits.end_step(self.name, of_agent=not self._outer)
             progress.end(running)
         await progress.count_refusal()
@@ -59,12 +64,16 @@ class Task(ABC):
     async def finish(self) -> Any:
         """Chooses what the call does."""
         journal, earlier = self.execution.journal, self._earlier_step()
-        if journal.is_optional(self.name):  # it has no turn
+        if journal.is_optional(self.name):
             self.order.forget(self.name)
+            if self.name in journal.with_turns:
+                await self.order.optional_result(journal.finished[self.name].get("turn", 0))
             return self._recalled(journal.finished[self.name])
 
         begin, stored = self._begin(), journal.finished.get(self.name)
         await self.order.stored_result(self.name, finished=stored is not None)
+        if not stored and self.name in journal.with_turns:  # it may have lost a race against an optional result
+            await self.order.optional_result(math.inf)
         self.execution.verdict.check()
         if stored:
             return self._recalled(stored)
@@ -95,7 +104,7 @@ class Task(ABC):
     def _note_cancel(self) -> None:
         """The agent has cancelled the step."""
         journal = self.execution.journal
-        if cancel := self.order.cancel(self.name):
+        if not journal.is_optional(self.name) and (cancel := self.order.cancel(self.name)):
             self.execution.writer.stream(step_record(cancel | self._members))
         elif record := journal.cancelled.get(self.name) or journal.finished.get(self.name):
             self._recall(record)
@@ -143,6 +152,7 @@ class Task(ABC):
         return self._result_of(record)
 
     def _result_of(self, record: Json, raised: Exception | None = None) -> Any:
+        self.order.last_outcome = self.name
         if record.get("interrupted") and self._call_id is not None:
             return failed_result(record)
         if record.get("interrupted") or "error" in record:

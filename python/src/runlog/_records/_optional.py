@@ -1,0 +1,30 @@
+"""The results of a failed run that the agent of its retry need not ask for."""
+
+import asyncio
+import heapq
+from collections.abc import Callable
+
+
+class OptionalResults:
+    """They have no place among the calls of the retry. But they keep their own order, so a race keeps its winner."""
+
+    def __init__(self, after_reactions: Callable[[Callable[[], None]], None]) -> None:
+        self._after_reactions = after_reactions
+        self._waiting: list[tuple[float, int, asyncio.Future[None]]] = []
+        self._is_busy = False
+
+    async def wait(self, turn: float) -> None:
+        """Returns when the code has reacted to each result with an earlier turn that it has asked for."""
+        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        heapq.heappush(self._waiting, (turn, id(future), future))
+        if not self._is_busy:
+            self._is_busy = True
+            self._after_reactions(self._hand_over)
+        await future
+
+    def _hand_over(self) -> None:
+        self._is_busy = bool(self._waiting)
+        if self._waiting:
+            if not (future := heapq.heappop(self._waiting)[2]).done():
+                future.set_result(None)
+            self._after_reactions(self._hand_over)
