@@ -8,7 +8,7 @@ import { unpackRelease } from "../../js/tests/releases.js";
 
 /**
  * @typedef {"Go" | "JavaScript" | "Python"} Language
- * @typedef {Language | `old ${Language}`} Host
+ * @typedef {Language | `old ${Language}` | "newest Python"} Host
  * @typedef {{ program: string, args: string[], env?: Record<string, string> }} Command
  */
 
@@ -39,6 +39,7 @@ export function buildHosts(dir, languages) {
     "JavaScript": inJavaScript(repository, "host.js"),
     "old JavaScript": inJavaScript(old, "host.js", pathToFileURL(join(old, "js/index.js")).href),
     ...(languages.includes("Python") && { "Python": inPython(repository, "host.py"), "old Python": inPython(old, "host.py") }),
+    ...(languages.includes("Python") && { "newest Python": inPython(repository, "host.py", "newest") }),
   };
 }
 
@@ -96,11 +97,12 @@ const quickStart = { NODE_EXTRA_CA_CERTS: "", SSL_CERT_FILE: "", SSL_CERT_DIR: c
 /** @type {(root: string, file: string, ...args: string[]) => Command} */
 const inJavaScript = (root, file, ...args) => ({ program: process.execPath, args: [join(root, hosts, file), ...args], env: quickStart });
 
-/** @type {string | undefined} */
-let python;
+/** The interpreter of each environment. @type {Record<string, string>} */
+const pythons = {};
 
 /** @param {string} root @param {string} file @returns {Command} */
-function inPython(root, file) {
-  python ??= execFileSync(join(repository, "python/check"), ["oldest", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
+function inPython(root, file, environment = "oldest") {
+  const command = [environment, "sh", "-c", "command -v python"];
+  const python = (pythons[environment] ??= execFileSync(join(repository, "python/check"), command, { encoding: "utf8" }).trim());
   return { program: python, args: [join(root, hosts, file)], env: { ...quickStart, PYTHONPATH: join(root, "python/src") } };
 }

@@ -128,6 +128,8 @@ export class Run {
   jobs = [];
   /** The steps of all programs of the run, by their labels. @type {Map<string, import("./program.js").Step>} */
   steps = new Map();
+  /** Of a retry. @type {string[]} */
+  keptFailures = [];
 
   /** @param {Thread} thread @param {string} id */
   constructor(thread, id) {
@@ -235,9 +237,11 @@ export class Run {
     await this.free(epoch);
   }
 
-  /** retry returns the run that continues this one. It has no host yet. @param {{ force?: boolean, from?: string }} [options] */
+  /** retry returns the run that continues this one. It has no host yet. @param {{ force?: boolean, from?: string, retryKept?: boolean }} [options] */
   async retry(options) {
-    const run = new Run(this.thread, (await this.thread.send("POST", `${this.path}/retry`, options)).runId);
+    const { runId, keptFailures } = await this.thread.send("POST", `${this.path}/retry`, options);
+    const run = new Run(this.thread, runId);
+    run.keptFailures = keptFailures?.names ?? [];
     this.thread.runs.push(run);
     return run;
   }

@@ -36,7 +36,7 @@
  * @typedef {{ op: "pause", label: string }} Pause
  * @typedef {{ op: "sleep", ms: number }} Sleep
  * @typedef {{ op: "parallel", branches: Program[], eager?: boolean, cancels?: boolean }} Parallel
- * @typedef {{ op: "race", label: string, branches: Program[], cancels: boolean }} Race
+ * @typedef {{ op: "race", label: string, branches: Program[], cancels: boolean, stored?: boolean }} Race
  * @typedef {{ op: "changed", label: string, name: string, branches: [Program, Program] }} Changed
  * @typedef {{ op: "ignore", inner: Program }} Ignore
  * @typedef {{ op: "try", inner: Program, catch: Program, rethrows?: boolean, wraps?: boolean, public?: string }} Try `public` wraps in a PublicError
@@ -110,6 +110,9 @@ export const race = (label, ...branches) => ({ op: "race", label, branches, canc
 
 /** A race that cancels its losers, as `asyncio.wait_for` does. JavaScript cannot cancel, and Go cancels only waits. @type {typeof race} */
 export const timeout = (label, ...branches) => ({ ...race(label, ...branches), cancels: true });
+
+/** Python's `run.race`. The other languages have no such call. @type {typeof race} */
+export const storedRace = (label, ...branches) => ({ ...race(label, ...branches), stored: true });
 
 /** @type {(label: string, now: Program, before: Program, name?: string) => Changed} */
 export const changed = (label, now, before, name = label) => ({ op: "changed", label, name, branches: [now, before] });

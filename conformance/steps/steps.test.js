@@ -2,6 +2,7 @@
 //
 //   STEPS_LANGUAGES=Go,Python  only these languages
 //   STEPS_SEEDS=500            more random programs of each kind
+//   STEPS_FIRST_SEED=7000      other programs with outages
 //   STEPS_ONLY='habits.*drain' only the tests whose group and name match
 //   STEPS_PAIRS=all            all scenarios for all pairs of languages
 //   STEPS_WAITS=all            a kill after each write of the programs that wait, and 1,000 calls at once
@@ -18,6 +19,7 @@ import { errors, playCauses } from "./endings/errors.js";
 import { functions } from "./endings/functions.js";
 import { habits, meetings, playHabit } from "./endings/habits.js";
 import { limits } from "./endings/limits.js";
+import { parallelFailures } from "./endings/parallel-failures.js";
 import { questions } from "./endings/questions.js";
 import { timeouts } from "./endings/timeouts.js";
 import { generate, playGenerated } from "./generated.js";
@@ -25,6 +27,7 @@ import { allLanguages, buildHosts } from "./hosts.js";
 import { firstInputs } from "./inputs.js";
 import { Office } from "./office.js";
 import { playOrders } from "./orders.js";
+import { playOutage } from "./outages.js";
 import { play } from "./play.js";
 import { Processes } from "./processes.js";
 import { reports } from "./reports.js";
@@ -47,7 +50,7 @@ import { sleeps } from "./waits/sleeps.js";
  * @typedef {[name: string, test: (stage: Stage) => Promise<void>]} Case
  */
 
-const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_ONLY = "", STEPS_PAIRS, STEPS_WAITS, STEPS_LATER } = process.env;
+const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_FIRST_SEED = "0", STEPS_ONLY = "", STEPS_PAIRS, STEPS_WAITS, STEPS_LATER } = process.env;
 const languages = allLanguages.filter((language) => STEPS_LANGUAGES?.includes(language) ?? true);
 
 /** @type {(language: Language) => Host} */
@@ -165,6 +168,16 @@ function* orders() {
   }
 }
 
+/** The oldest Python has no TaskGroup. @returns {Generator<Case>} */
+function* outages() {
+  for (let n = 0; n < Number(STEPS_SEEDS); n++) {
+    const seed = Number(STEPS_FIRST_SEED) + n;
+    for (const language of languages) {
+      yield [`${language}: seed ${seed}`, (stage) => playOutage(stage, seed, language === "Python" ? "newest Python" : language)];
+    }
+  }
+}
+
 /** @param {Host} first @param {Host} next @returns {Case[]} */
 function cutsOf(first, next) {
   const seed = STEPS_WAITS === "all" ? undefined : cutPairs.findIndex((pair) => pair[0] === first && pair[1] === next);
@@ -190,8 +203,9 @@ describe("steps", { concurrency: true }, () => {
   group("deploys with long waits", 72, inPairs(slowDeploys));
   group("hosts with old code", 6, inEachLanguage({ rollouts }));
   group("a kill after a write", STEPS_WAITS === "all" ? 4 : 12, inPairs(cutsOf, cutPairs));
-  group("claims", 36, inEachLanguage({ servings, reports, claimedRetries, sleeps, timeouts, inboxes, retries, calls, errors, continuing, defers, cancels, questions, functions, firstInputs, limits }));
+  group("claims", 36, inEachLanguage({ servings, reports, claimedRetries, sleeps, timeouts, inboxes, retries, calls, errors, continuing, parallelFailures, defers, cancels, questions, functions, firstInputs, limits }));
   group("summaries", 15, inPairs(summariesOf, cutPairs));
   group("habits", 24, habitCells());
+  group("programs with outages", 30, outages());
   group("generated programs", 30, generate(Number(STEPS_SEEDS)).map((it) => [`seed ${it.seed}`, (stage) => playGenerated(stage, it, languages)]));
 });

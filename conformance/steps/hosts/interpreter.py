@@ -45,6 +45,11 @@ def _outcome(error: runlog.StepFailed) -> Json:
     return _given(error=str(error), code=error.code, runId=error.run_id, cause=cause, refusal=refusal)
 
 
+def _is_failed_step(error: BaseException) -> bool:
+    inside = getattr(error, "exceptions", None)  # of a TaskGroup
+    return all(map(_is_failed_step, inside)) if inside else isinstance(error, runlog.StepFailed)
+
+
 def _given(**members: Any) -> Json:
     return {name: value for name, value in members.items() if value is not None}
 
@@ -181,6 +186,11 @@ class Interpreter:
             )
 
     async def _parallel(self, it: Json) -> None:
+        if sys.version_info >= (3, 11) and it.get("cancels"):
+            async with asyncio.TaskGroup() as group:
+                for branch in it["branches"]:
+                    group.create_task(self.perform(branch))
+            return
         tasks = [asyncio.create_task(self.perform(branch)) for branch in it["branches"]]
         self._tasks += tasks
         try:
@@ -192,6 +202,8 @@ class Interpreter:
             task.result()
 
     async def _race(self, it: Json) -> int:
+        if it.get("stored"):
+            return (await self._run.race(*(self._do(branch[0]) for branch in it["branches"])))[0]
         racers = [asyncio.create_task(self._do(branch[0])) for branch in it["branches"]]
         self._tasks += racers
         done, _ = await asyncio.wait(racers, return_when=asyncio.FIRST_COMPLETED)
@@ -208,7 +220,9 @@ class Interpreter:
     async def _try(self, it: Json) -> None:
         try:
             await self.perform(it["inner"])
-        except runlog.StepFailed as error:
+        except Exception as error:
+            if not _is_failed_step(error):
+                raise
             await self.perform(it["catch"])
             if "public" in it:
                 raise runlog.PublicError(it["public"], "the program gives up") from error
