@@ -62,7 +62,7 @@ func (api *API) createRun(c *gin.Context) error {
 // create proposes the run that a request object describes.
 func (api *API) create(c *gin.Context, o *request.Object, key string) (res event.Result, err error) {
 	ctx := c.Request.Context()
-	cmd, err := api.parseCreate(ctx, o, key)
+	cmd, err := api.parseCreate(c.Request, o, key)
 	if err == nil {
 		err = api.addCallerClock(c, cmd)
 	}
@@ -108,7 +108,7 @@ func (api *API) answerCreation(c *gin.Context, res event.Result, report retryRep
 
 // parseCreate reads the request object. Values that would differ between two nodes, such as a new id, are
 // chosen here, before the command goes into the log.
-func (api *API) parseCreate(ctx context.Context, o *request.Object, key string) (_ *event.CreateRun, err error) {
+func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *event.CreateRun, err error) {
 	cmd := &event.CreateRun{
 		Run: event.RunID(o.ID("runId")), Thread: event.ThreadID(o.ID("threadId")),
 		Parent: event.RunID(o.ID("parentRunId")), Holder: event.HolderID(o.ID("holder")),
@@ -141,7 +141,7 @@ func (api *API) parseCreate(ctx context.Context, o *request.Object, key string) 
 		return nil, o.Err
 	}
 	if cmd.Run == "" {
-		if err := api.nameRun(ctx, cmd, key); err != nil {
+		if err := api.nameRun(r.Context(), cmd, key); err != nil {
 			return nil, err
 		}
 	}
@@ -156,7 +156,7 @@ func (api *API) parseCreate(ctx context.Context, o *request.Object, key string) 
 		cmd.Key = event.HashKey("create "+string(cmd.Run)+" "+string(cmd.Holder), key)
 	}
 	if started {
-		cmd.Started, err = Started(cmd, input)
+		cmd.Started, err = startedWith(cmd, input, metadataOfStart(r, o, cmd, input))
 	}
 	return cmd, err
 }

@@ -135,7 +135,17 @@ async function sendDecisions(request) {
     hasResults ? read({ ...request, list: { ...list, said: [] } }).catch(fallback(undefined, "forbidden", "run_not_found", "run_deleted")) : undefined,
     parentRunId && checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(fallback(undefined, "forbidden")),
   ]);
-  return ask(request, { messages: [...(found?.plan.results ?? []), ...list.said] }, { onBusy: "reject" });
+  const resume = input.resume?.map(asForwarded);
+  return ask(request, { messages: [...(found?.plan.results ?? []), ...list.said], resume }, { onBusy: "reject" });
+}
+
+/**
+ * asForwarded marks a decision with an edit. The client's credential can have `write`, but the edit is that of a frontend.
+ * @param {Json} decision
+ */
+function asForwarded(decision) {
+  if (decision.payload?.editedArgs === undefined) return decision;
+  return { ...decision, metadata: { ...decision.metadata, "runlog.forwarded": true } };
 }
 
 /**
