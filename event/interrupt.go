@@ -39,6 +39,10 @@ const NeedsKey = "runlog.needs"
 // a payload whose member approved is a boolean. It needs [LevelLifetimes].
 const ExpectsKey = "runlog.expects"
 
+// IndependentKey is a member of the metadata of RUN_STARTED. A node sets it to true for a run with newBranch whose request does not
+// come from an edit or a regeneration through the packages. In a thread of jobs, such a run replaces no interrupt.
+const IndependentKey = "runlog.independent"
+
 // InterruptQuery selects a page of the interrupts of all threads. The newest come first.
 type InterruptQuery struct {
 	Status InterruptStatus // empty: pending

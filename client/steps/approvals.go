@@ -22,7 +22,8 @@ var ErrInterruptOutdated = errors.New("steps: the interrupt is outdated")
 type outdatedInterrupt string
 
 func (id outdatedInterrupt) Error() string {
-	return "The approved call cannot run, because the conversation has gone on without it. Cancel the interrupt " + string(id) + "."
+	return "The approved call cannot run, because the conversation has gone on without it. Cancel the interrupt " + string(id) + ". " +
+		"If its run is an independent job, approve it again with that run as parentRunId."
 }
 
 func (outdatedInterrupt) Unwrap() error { return ErrInterruptOutdated }

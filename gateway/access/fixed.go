@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 
 	"github.com/gin-gonic/gin"
@@ -32,10 +33,7 @@ type fixing struct {
 // empty. A caller with such grants can create a run only after this call.
 func FixRun(c *gin.Context, cmd *event.CreateRun, onBusy string, asker Asker) error {
 	ctx := c.Request.Context()
-	who := Of(ctx)
-	if who == nil {
-		who = holderOfOpenTicket(c.Request)
-	}
+	who := creatorOf(c.Request)
 	choices := fixedRuns(who, event.MayCreate, cmd.Thread)
 	if choices == nil {
 		return nil
@@ -101,6 +99,20 @@ func checkUnfixed(c *Caller, thread event.ThreadID) error {
 		return nil
 	}
 	return lacksFreedom(thread, &fixedMember{"runs", "so only POST /v1/runs can create a run"})
+}
+
+// FixesOnBusy reports whether a grant of the caller fixes onBusy for the runs of a thread.
+func FixesOnBusy(r *http.Request, thread event.ThreadID) bool {
+	grants := slices.Concat(fixedRuns(creatorOf(r), event.MayCreate, thread)...)
+	return slices.ContainsFunc(grants, func(runs *event.FixedRuns) bool { return runs.OnBusy != "" })
+}
+
+// creatorOf returns the caller whose grants can fix values. An open node applies those of a ticket, too.
+func creatorOf(r *http.Request) *Caller {
+	if who := Of(r.Context()); who != nil {
+		return who
+	}
+	return holderOfOpenTicket(r)
 }
 
 // fixedRuns returns, for each permission, the runs of its grants for a thread. A permission has none if one of these grants

@@ -45,6 +45,8 @@ type Reader interface {
 	RunHead(ctx context.Context, id event.RunID) (event.Run, error)
 	// Asker returns the run that has asked a question in a thread, or nil.
 	Asker(ctx context.Context, thread event.ThreadID, interruptID string) (*event.Run, error)
+	// EndOfJob returns the newest run of the independent job to which asker belongs, or "" if there is none.
+	EndOfJob(ctx context.Context, thread event.ThreadID, asker event.RunID) (event.RunID, error)
 	// Watch subscribes to the changes of a run.
 	Watch(id event.RunID) flow.Watch
 	// RunAt returns the run as it was when it had only the events before at.

@@ -156,9 +156,21 @@ func (api *API) parseCreate(r *http.Request, o *request.Object, key string) (_ *
 		cmd.Key = event.HashKey("create "+string(cmd.Run)+" "+string(cmd.Holder), key)
 	}
 	if started {
-		cmd.Started, err = startedWith(cmd, input, metadataOfStart(r, o, cmd, input))
+		cmd.Started, err = api.start(r.Context(), cmd, input, marksOf(r, o, cmd, input))
 	}
 	return cmd, err
+}
+
+// start builds the RUN_STARTED of a request. The decisions in it can give the run a parent.
+func (api *API) start(ctx context.Context, cmd *event.CreateRun, input, metadata []byte) (*event.Event, error) {
+	started, err := startedWith(cmd, input, metadata)
+	if err != nil {
+		return nil, err
+	}
+	if moved, err := api.returnToJob(ctx, cmd, started); !moved || err != nil {
+		return started, err
+	}
+	return startedWith(cmd, input, metadata)
 }
 
 // NewID returns a new ULID after the prefix. With an Idempotency-Key the ULID is derived from the key and the

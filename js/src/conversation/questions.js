@@ -68,8 +68,11 @@ export const refuses = (payload) => payload === false || [false, null, 0, "", "f
 export const isApprovedBy = ({ byRunId, status, response }, runId) => byRunId === runId && status === "resolved" && approves(response);
 
 /** @param {string} interruptId */
-export const outdatedApproval = (interruptId) =>
-  new RunlogError("interrupt_outdated", `The approved call cannot run, because the conversation has gone on without it. Cancel the interrupt ${interruptId}.`);
+export const outdatedApproval = (interruptId) => new RunlogError("interrupt_outdated", [
+  "The approved call cannot run, because the conversation has gone on without it.",
+  `Cancel the interrupt ${interruptId}.`,
+  "If its run is an independent job, approve it again with that run as parentRunId.",
+].join(" "));
 
 /**
  * closesOtherBranch reports whether a decision denies or cancels the interrupt of a turn that the user has replaced.

@@ -105,7 +105,8 @@ def untrusted_edit(interrupt_id: str) -> str:
 def outdated(interrupt_id: str) -> RunlogError:
     """Returns the error for a decision that can no longer have its effect."""
     cause = "The decision has no effect, because the conversation has gone on without it."
-    return RunlogError("interrupt_outdated", f"{cause} Cancel the interrupt {interrupt_id}.")
+    remedy = "If its run is an independent job, approve it again with that run as parentRunId."
+    return RunlogError("interrupt_outdated", f"{cause} Cancel the interrupt {interrupt_id}. {remedy}")
 
 
 def skipped(interrupt_id: str, advice: str) -> RunlogError:

@@ -1,0 +1,139 @@
+package project
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/event/scan"
+	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/fsm/internal/state"
+	"github.com/runlog/runlog/fsm/stored"
+)
+
+// A run with newBranch is a root: it follows no other run. A chat has a root only where an edit or a regeneration has replaced its
+// first message. If the first run of a thread is a root, it has replaced nothing, so its program uses roots for independent jobs.
+// A job is a root with all runs that follow it.
+
+// EndOfJob returns the newest run of the job to which the run asker belongs. It returns "" unless the thread has several jobs.
+// It also does so if a later run can have replaced asker.
+func (rd *ProjectionReader) EndOfJob(ctx context.Context, thread event.ThreadID, asker event.RunID) (event.RunID, error) {
+	for tries := 0; ; tries++ {
+		end, err := rd.endOfJobOnce(ctx, thread, asker)
+		if !errors.Is(err, state.ErrThreadChanged) || tries == state.MaxThreadTries {
+			return end, rd.state.NoteDamage(err)
+		}
+	}
+}
+
+func (rd *ProjectionReader) endOfJobOnce(ctx context.Context, thread event.ThreadID, asker event.RunID) (event.RunID, error) {
+	if hasJobs, err := beginsWithRoot(ctx, rd.state, thread); !hasJobs || err != nil {
+		return "", err
+	}
+	runs, err := rd.readThread(ctx, thread)
+	if err != nil {
+		return "", err
+	}
+	defer closeAll(runs)
+	roots := slices.DeleteFunc(slices.Clone(runs), func(s *state.RunRead) bool { return !isRoot(s.Run) })
+	rootOf := rootsOf(runs)
+	own := slices.IndexFunc(roots, func(s *state.RunRead) bool { return s.Run.ID == rootOf[asker] })
+	if own < 0 || len(roots) == 1 {
+		return "", nil
+	}
+	end := newestOfJob(runs, rootOf, rootOf[asker])
+	if end == nil || end.Dispatch.Unheard() && end.Parent == "" { // only its turn decides which run that one follows
+		return "", nil
+	}
+	branch, _ := chainTo(runs, end.ID, true)
+	if !slices.ContainsFunc(branch, func(s *state.RunRead) bool { return s.Run.ID == asker }) {
+		return "", nil
+	}
+	if replaced, err := mayBeReplaced(ctx, roots[own], roots[own+1:]); replaced || err != nil {
+		return "", err
+	}
+	return end.ID, nil
+}
+
+func isRoot(r *stored.Run) bool { return r.Parent == r.ID }
+
+// beginsWithRoot reports whether the oldest run that follows no other run is a root. For a chat, it reads only one run.
+func beginsWithRoot(ctx context.Context, s *state.State, thread event.ThreadID) (found bool, err error) {
+	err = read.EachRun(ctx, s, event.RunQuery{ThreadID: thread, Ascending: true}, func(r *stored.Run) bool {
+		if r.Thread != thread {
+			return true
+		}
+		found = isRoot(r)
+		return !found && r.Parent != "" // its parent is purged
+	})
+	return found, err
+}
+
+// rootsOf returns the root of each run that has one.
+func rootsOf(runs []*state.RunRead) map[event.RunID]event.RunID {
+	runs = inTurnOrder(runs)
+	rootOf := make(map[event.RunID]event.RunID, len(runs))
+	for i, s := range runs {
+		if isRoot(s.Run) {
+			rootOf[s.Run.ID] = s.Run.ID
+		} else if root, found := rootOf[followed(runs, i)]; found {
+			rootOf[s.Run.ID] = root
+		}
+	}
+	return rootOf
+}
+
+// newestOfJob returns the last run of a job that was not skipped, or nil.
+func newestOfJob(runs []*state.RunRead, rootOf map[event.RunID]event.RunID, root event.RunID) *stored.Run {
+	for _, s := range slices.Backward(inTurnOrder(runs)) {
+		if isSkipped := s.Run.Dispatch.Unheard() && s.Run.Ended(); rootOf[s.Run.ID] == root && !isSkipped {
+			return s.Run
+		}
+	}
+	return nil
+}
+
+// mayBeReplaced reports whether a later root lacks [event.IndependentKey], or has the message of a job again.
+func mayBeReplaced(ctx context.Context, root *state.RunRead, later []*state.RunRead) (bool, error) {
+	if len(later) == 0 {
+		return false, nil
+	}
+	own, err := readStart(ctx, root)
+	if err != nil {
+		return false, err
+	}
+	for _, s := range later {
+		other, err := readStart(ctx, s)
+		if err != nil {
+			return false, err
+		}
+		if !other.isIndependent || own.messageID != "" && other.messageID == own.messageID {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// rootStart is what the RUN_STARTED of a root says about its job.
+type rootStart struct {
+	isIndependent bool
+	messageID     string // of the last user message
+}
+
+func readStart(ctx context.Context, s *state.RunRead) (start rootStart, err error) {
+	if s.Run.Tail == 0 {
+		return start, nil
+	}
+	record, err := s.Record(ctx, 0)
+	if err != nil {
+		return start, err
+	}
+	start.isIndependent = string(scan.Member(scan.Member(record.Raw, "metadata"), event.IndependentKey)) == "true"
+	for _, id := range gjson.GetBytes(record.Raw, `input.messages.#(role=="user")#.id`).Array() {
+		start.messageID = id.String()
+	}
+	return start, nil
+}

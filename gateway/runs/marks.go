@@ -1,0 +1,73 @@
+package runs
+
+import (
+	"encoding/json"
+	"net/http"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/access"
+	"github.com/runlog/runlog/gateway/request"
+)
+
+// A mark in the metadata of RUN_STARTED keeps what only the request for a run shows. Each mark allows something, so a run that an
+// older node has created is on the safe side.
+
+// trustedEditsKey marks a run whose editedArgs an adapter may apply. An approval lets a browser run the call that the model has
+// made, but an edit would let it choose the arguments.
+//
+// Hosts accept the mark only in a strict run: a credential without write can bring its own RUN_STARTED only with a PUT, and such
+// a run is lenient.
+const trustedEditsKey = "runlog.trustedEdits"
+
+// marksOf returns the metadata for the RUN_STARTED of a new run, or nil.
+func marksOf(r *http.Request, o *request.Object, cmd *event.CreateRun, input []byte) []byte {
+	onBusy, _ := o.Get("onBusy")
+	marks := make(map[string]bool)
+	if hasTrustedEdits(r, cmd, onBusy.Str, input) {
+		marks[trustedEditsKey] = true
+	}
+	if cmd.Parent == cmd.Run && !mayComeFromChat(r, cmd.Thread, onBusy.Str, input) {
+		marks[event.IndependentKey] = true
+	}
+	if len(marks) == 0 {
+		return nil
+	}
+	metadata, _ := json.Marshal(marks) // it is plain data
+	return metadata
+}
+
+// hasTrustedEdits reports whether a request has editedArgs that a credential with write has sent, and has not forwarded.
+func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, onBusy string, input []byte) bool {
+	hasEdit := false
+	for _, decision := range gjson.GetBytes(input, "resume").Array() {
+		if decision.Get(`metadata.runlog\.forwarded`).Exists() {
+			return false
+		}
+		hasEdit = hasEdit || decision.Get("payload.editedArgs").Type != gjson.Null
+	}
+	isRecorded := cmd.Holder != "" // a route that records a run passes on the request of its frontend
+	if !hasEdit || isRecorded || mayBeOlderSubmit(r, onBusy, input) {
+		return false
+	}
+	return access.Of(r.Context()).Thread(event.MayWrite, cmd.Thread) == nil
+}
+
+// mayBeOlderSubmit reports whether a request has the form in which submit sent decisions before it set runlog.forwarded.
+// Every package with submit sends its level.
+func mayBeOlderSubmit(r *http.Request, onBusy string, input []byte) bool {
+	level := request.ClientLevel(r)
+	return level > 0 && level < event.LevelSnapshotOrder && onBusy == "reject" && gjson.GetBytes(input, "messages").Exists()
+}
+
+// mayComeFromChat reports whether a request with newBranch has a form in which the packages of any release edit or regenerate
+// the first message of a chat:
+//
+//   - submit and chatTransport send onBusy as "interrupt" or "reject". They leave it out only if a grant fixes another value.
+//   - chatResponse sends the onBusy of its app, and a message with the mark of the AI SDK.
+//   - All of them cancel the interrupts that they have found open.
+func mayComeFromChat(r *http.Request, thread event.ThreadID, onBusy string, input []byte) bool {
+	return onBusy == "interrupt" || onBusy == "reject" || onBusy == "" && access.FixesOnBusy(r, thread) ||
+		gjson.GetBytes(input, "messages.#(metadata.ai-sdk)").Exists() || gjson.GetBytes(input, "resume.0").Exists()
+}
