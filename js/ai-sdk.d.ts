@@ -22,6 +22,8 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<Options, "promp
   noRepeat?: Array<NoInfer<keyof Tools & string>>;
   /** Reads the inbox before each model call. So the model gets the messages that the user sends during the answer. */
   steer?: boolean;
+  /** Also applies `editedArgs` that come from a credential without `write`, through `submit`, or with the `input` of `record`. So a browser can choose the input of a tool. */
+  allowUntrustedEdits?: boolean;
 };
 
 /**

@@ -1,13 +1,18 @@
 // A run executes each approved call as the asking run has stored it, or it fails. The tests judge by what the tool has got.
 // APPROVAL_SEEDS=500 plays more random chats.
 import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "@runlog/client";
 import * as aiSdk from "@runlog/client/ai-sdk";
 import * as tanstack from "@runlog/client/tanstack";
-import { tool } from "ai";
+import { tool, zodSchema } from "ai";
 import { z } from "zod";
-import { random, startCluster } from "../../js/tests/stage.js";
+import { unpackRelease } from "../../js/tests/releases.js";
+import { random, startCluster, until } from "../../js/tests/stage.js";
+import { Chat as Page, gate, lastCall, shows } from "./chats.js";
 import { frameworks } from "./frameworks.js";
 import { unique } from "./scripted-model.js";
 import { toolOf } from "./tanstack-agent.js";
@@ -18,7 +23,17 @@ import { toolOf } from "./tanstack-agent.js";
 let cluster;
 /** @type {Runlog} */
 let log;
+/** The exports of the package, by its level. @type {Record<number, any>} */
+const released = { 16: { runlog, ...aiSdk } };
+const releases = mkdtempSync(join(tmpdir(), "runlog-releases-"));
+after(() => rmSync(releases, { recursive: true }));
 before(async () => {
+  for (const level of [14, 15]) {
+    const dir = join(releases, String(level));
+    mkdirSync(dir);
+    unpackRelease(level, dir, "js");
+    released[level] = { ...(await import(join(dir, "js/index.js"))), ...(await import(join(dir, "js/ai-sdk.js"))) };
+  }
   cluster = await startCluster({ single: true });
   log = runlog(cluster.urls);
 });
@@ -101,6 +116,12 @@ class Chat {
     return all;
   }
 
+  /** calls returns the arguments of the calls on the newest branch. */
+  async calls() {
+    const { messages } = await log.history(this.threadId);
+    return messages.flatMap(({ toolCalls }) => toolCalls ?? []).map((call) => call.function.arguments);
+  }
+
   /** write appends a run of another server, which fails. The cluster can reject it. @param {object} input @param {object} event */
   async write(input, event) {
     const body = JSON.stringify([{ type: "RUN_STARTED", threadId: this.threadId, input }, event, { type: "RUN_ERROR", message: "stopped" }]);
@@ -131,7 +152,7 @@ async function playChat(host, seed) {
     const fault = pick({}, {}, {}, { around: breakOff }, { onModel: breakOff });
     const { outcome, paid } = await chat.approve(shown, { editedArgs, messages, ...fault });
     story.push({ approves: eurosOf(shown), editedArgs, messages, fault: Object.keys(fault), outcome, paid });
-    const euros = editedArgs?.euros ?? eurosOf(shown), mayRun = askers.includes(shown.runId) && (host !== "the AI SDK" || euros === eurosOf(shown));
+    const euros = editedArgs?.euros ?? eurosOf(shown), mayRun = askers.includes(shown.runId);
     const isDone = outcome === "completed" || outcome === "waiting", isPlain = isFresh && !fault.around && messages[0] !== twin;
     if (finished.has(shown.runId)) assert.deepEqual(paid, [], "a finished call runs again");
     else if (!mayRun) assert.deepEqual([isDone, paid], [false, []]);
@@ -175,9 +196,27 @@ for (const host of Object.keys(hosts)) {
     const isSdk = host === "the AI SDK";
     for (let seed = 1; seed <= Number(process.env.APPROVAL_SEEDS ?? 3); seed++) it(`random chat ${seed}`, () => playChat(host, seed));
 
-    it("an edit applies, or fails the run", async () => {
+    it("an edit applies, and the transcript has it", async () => {
       const chat = new Chat(host);
-      assert.deepEqual(await chat.approve(await chat.request(900), { editedArgs: { euros: 10 } }), isSdk ? unpaid("edit_not_supported") : paid(10));
+      assert.deepEqual(await chat.approve(await chat.request(900), { editedArgs: { euros: 10 } }), paid(10));
+      assert.deepEqual(await chat.calls(), ['{"euros":10}']);
+    });
+
+    it("each independent job pays once, and has only its own history", async () => {
+      const chat = new Chat(host), job = { branch: { newBranch: true } };
+      const [first, second, third] = [await chat.request(10, job), await chat.request(20, job), await chat.request(30, job)];
+      assert.deepEqual(await chat.approve(first, { onModel: breakOff }).then(({ paid }) => paid), [10]);
+      assert.deepEqual([await chat.approve(second), await chat.calls()], [paid(20), ['{"euros":20}']]);
+      assert.deepEqual([await chat.approve(first), await chat.calls()], [unpaid("completed"), ['{"euros":10}']]);
+      assert.deepEqual([await chat.approve(third), await chat.approve(first)], [paid(30), unpaid("interrupt_not_pending")]);
+    });
+
+    it("the error names the remedy for a job that the log cannot tell from an edit", async () => {
+      const chat = new Chat(host), older = await chat.request(10);
+      await chat.request(20, { branch: { newBranch: true } });
+      assert.deepEqual(await chat.approve(older), unpaid("interrupt_outdated"));
+      assert.match(JSON.stringify((await log.thread(chat.threadId)).runs[0].error), /with that run as parentRunId/);
+      assert.deepEqual(await chat.approve(older, { branch: { parentRunId: older.runId } }), paid(10));
     });
 
     it("only the replacement of a call runs", async () => {
@@ -307,10 +346,224 @@ for (const host of Object.keys(hosts)) {
   });
 }
 
-it("the AI SDK's run fails for an edit, whatever the agent does with the error", async () => {
-  const chat = new Chat("the AI SDK"), shown = await chat.request(900);
-  for (const handle of [() => {}, breakOff]) {
-    assert.deepEqual(await chat.approve(shown, { editedArgs: { euros: 10 }, around: (invoke) => invoke().catch(handle) }), unpaid("edit_not_supported"));
+describe("an edit with the AI SDK", { concurrency: 4 }, () => {
+  const editedArgs = { euros: 10 };
+  const inCents = z.object({ euros: z.number().transform((euros) => euros * 100), to: z.string().default("card") });
+  /** @param {Chat} chat @param {any} inputSchema @param {object} [more] */
+  const withSchema = (chat, inputSchema, more) => ({ tools: { pay: { inputSchema, needsApproval: true, execute: chat.pay, ...more } } });
+
+  /** @param {(input: unknown) => void} seen gets the input of the last call in a prompt */
+  const watching = (seen) => ({
+    prepareStep(/** @type {{ messages: any[] }} */ { messages }) {
+      seen(messages.flatMap(({ content }) => content).findLast(({ type }) => type === "tool-call").input);
+    },
+  });
+
+  for (const fails of [false, true]) {
+    it(`reaches the model and the page after the schema, also in later turns, if the tool ${fails ? "fails" : "returns"}`, async () => {
+      const chat = new Chat("the AI SDK"), inputs = /** @type {unknown[]} */ ([]), wanted = { euros: 1000, to: "CARD" };
+      const execute = (/** @type {unknown} */ input) => (inputs.push(input), fails ? breakOff() : "paid");
+      const experimental_refineToolInput = { pay: (/** @type {any} */ input) => ({ ...input, to: input.to.toUpperCase() }) };
+      const plain = { ...withSchema(chat, inCents, { execute }), experimental_refineToolInput };
+      const options = { ...plain, ...watching((input) => inputs.push(input)) };
+      await chat.approve(await chat.request(900, { options: plain }), { editedArgs, options });
+      await chat.turn({ messages: [user("Thanks")] }, { options });
+      const parts = aiSdk.toUIMessages(await log.history(chat.threadId)).flatMap((message) => message.parts);
+      assert.deepEqual([...inputs, ...parts.flatMap((part) => ("input" in part ? [part.input] : []))], Array(4).fill(wanted));
+    });
+  }
+
+  it("reaches an open page, whose next message stays on the branch", async (t) => {
+    const chat = new Chat("the AI SDK"), shown = await chat.request(900), transport = aiSdk.chatTransport(log);
+    const page = new Page({ id: chat.threadId, transport }), host = runlog(cluster.urls), isOpen = gate();
+    t.after(transport.watch(page));
+    t.after(() => host.close());
+    await shows(page, "Pay.|approval-requested");
+    const pay = (/** @type {{ input: unknown }} */ { input }) => isOpen().then(() => chat.pay(input));
+    host.serve((run) => chat.framework({ aiSdk, tanstack }, run, { plan: [], approve: ["pay"], tools: { pay } }), { prefix: chat.threadId });
+    await log.ask({ resume: decision(shown, { approved: true, editedArgs }) }, { threadId: chat.threadId });
+    await until("the page follows the run", () => page.status !== "ready");
+    isOpen.open();
+    await shows(page, "Pay.|output-available,answer");
+    assert.deepEqual(lastCall(page).input, editedArgs);
+    await page.sendMessage({ text: "Thanks" });
+    const { runs } = await log.thread(chat.threadId);
+    assert.deepEqual([runs.map(({ parentRunId }) => parentRunId), chat.got], [Array(3).fill(undefined), [editedArgs]]);
+  });
+
+  it("is applied once by a fallback, a new host and a retry", async () => {
+    const chat = new Chat("the AI SDK"), seen = /** @type {unknown[]} */ ([]), options = watching((input) => seen.push(input));
+    const { runId } = await log.ask({ resume: decision(await chat.request(900), { approved: true, editedArgs }) }, { threadId: chat.threadId });
+    await (await log.record((run) => run.step("check", breakOff), { runId })).done;
+    const retry = await log.retry(runId), leaving = runlog(cluster.urls), statuses = [];
+    for (const client of [leaving, log]) {
+      const { done } = await client.record(async (run) => {
+        const invoke = () => chat.framework({ aiSdk, tanstack }, run, { plan: [], approve: ["pay"], tools: { pay: ({ input }) => chat.pay(input) }, options });
+        await run.step("check", () => {});
+        await invoke();
+        await (client === leaving ? new Promise(() => void leaving.drain({ withinMs: 0 })) : invoke());
+      }, { runId: retry.runId });
+      statuses.push((await done).status);
+    }
+    assert.deepEqual([statuses, chat.got, seen], [["released", "completed"], [editedArgs], Array(3).fill(editedArgs)]);
+  });
+
+  it("is checked by the approval policy", async () => {
+    const chat = new Chat("the AI SDK"), toolApproval = { pay: (/** @type {any} */ { euros }) => (euros > 1000 ? "denied" : "user-approval") };
+    const options = { toolApproval };
+    assert.deepEqual(await chat.approve(await chat.request(900, { options }), { editedArgs: { euros: 5000 }, options }), unpaid("completed"));
+  });
+
+  it("may also be in the program's messages", async () => {
+    const chat = new Chat("the AI SDK");
+    assert.deepEqual(await chat.approve(await chat.request(900), { editedArgs, async around(invoke, run) {
+      const messages = JSON.stringify(await aiSdk.toModelMessages(await run.history()));
+      await invoke({ messages: JSON.parse(messages.replace('"euros":900', '"euros":10')) });
+    } }), paid(10));
+  });
+
+  it("fails the run if it cannot be applied, whatever the agent does with the error", async () => {
+    const chat = new Chat("the AI SDK"), checked = zodSchema(z.object({ euros: z.number().min(100) }));
+    for (const [options, edit] of /** @type {any[]} */ ([
+      [withSchema(chat, inCents), { euros: "ten" }],
+      [withSchema(chat, checked), editedArgs],
+      [withSchema(chat, () => checked), editedArgs],
+      [{}, '{"euros":10}'],
+      [withSchema(chat, inCents, { execute: undefined }), editedArgs],
+      [{ experimental_toolApprovalSecret: "secret" }, editedArgs],
+    ])) {
+      const shown = await chat.request(900, { options });
+      for (const handle of [() => {}, breakOff]) {
+        const around = (/** @type {(options: object) => Promise<unknown>} */ invoke) => invoke(options).catch(handle);
+        assert.deepEqual(await chat.approve(shown, { editedArgs: edit, around }), unpaid("edit_not_supported"));
+      }
+    }
+  });
+
+  it("from a browser needs allowUntrustedEdits", async (t) => {
+    const secure = await startCluster({ single: true, secure: true });
+    t.after(() => secure.stop());
+    const { urls } = secure, options = { access: secure.root, fetch: secure.fetch }, backend = runlog(urls, options);
+    const ticket = await backend.ticket([{ may: ["read", "create"], prefix: "" }]);
+    const browser = runlog(urls, { access: ticket, fetch: secure.fetch });
+    /** @type {Record<string, (input: any, threadId: string) => Promise<{ runId: string }>>} */
+    const senders = {
+      "a ticket": (input, threadId) => browser.ask(input, { threadId }),
+      "submit": (input, threadId) => backend.submit(input, { threadId }),
+      "submit of 5ad7ccf2": (input, threadId) => released[14].runlog(urls, options).submit(input, { threadId }),
+      "submit of a141172b": (input, threadId) => released[15].runlog(urls, options).submit(input, { threadId }),
+      async "a forged mark"(input, threadId) {
+        const runId = crypto.randomUUID(), metadata = { "runlog.trustedEdits": true };
+        const headers = { "Authorization": `Bearer ${ticket}`, "Content-Type": "application/json" };
+        const body = JSON.stringify({ type: "RUN_STARTED", threadId, input, metadata });
+        assert.equal((await secure.fetch(`${urls[0]}/v1/stream/runs/${runId}`, { method: "PUT", headers, body })).status, 201);
+        return { runId };
+      },
+      "ask": (input, threadId) => backend.ask(input, { threadId }),
+      "ask of 5ad7ccf2": (input, threadId) => released[14].runlog(urls, options).ask(input, { threadId }),
+    };
+    for (const [name, send] of Object.entries(senders)) {
+      for (const allowUntrustedEdits of [false, true]) {
+        const threadId = crypto.randomUUID(), got = /** @type {unknown[]} */ ([]);
+        const play = async (/** @type {{ runId: string }} */ { runId }, /** @type {string[]} */ calls) => {
+          /** @type {Agent} */
+          const agent = { plan: [], calls, input: { euros: 900 }, approve: ["pay"], tools: { pay: ({ input }) => got.push(input) }, options: { allowUntrustedEdits } };
+          await (await backend.record((run) => frameworks["the AI SDK"]({ aiSdk, tanstack }, run, agent), { runId })).done;
+          return (await backend.run(runId))?.error?.code;
+        };
+        await play(await backend.ask({ messages: [user("Pay.")] }, { threadId }), ["pay"]);
+        const [shown] = /** @type {any[]} */ ((await backend.history(threadId)).interrupts);
+        const code = await play(await send({ messages: [], resume: decision(shown, { approved: true, editedArgs }) }, threadId), []);
+        const applies = allowUntrustedEdits || name.startsWith("ask");
+        assert.deepEqual([name, code, got], applies ? [name, undefined, [editedArgs]] : [name, "edit_not_supported", []]);
+      }
+    }
+  });
+});
+
+describe("the loops of the guides", { concurrency: 4 }, () => {
+  /** As docs/howto/chat.md and approvals.md had them. @type {Record<string, (run: any, pay: (id: string) => void) => Promise<unknown>>} */
+  const loops = {
+    async "5ad7ccf2, with the history for its reply"(run, pay) {
+      await run.history();
+      const [answer] = run.input.resume;
+      if (answer.status === "resolved" && answer.payload?.approved === true) await run.tool(answer.interruptId, () => pay(answer.interruptId));
+    },
+    async "a141172b's chat"(run, pay) {
+      const [answer] = run.input.resume;
+      const { toolCall } = (await run.history()).interrupts.find((/** @type {any} */ { interruptId }) => interruptId === answer.interruptId);
+      await run.tool(answer.interruptId, () => pay(JSON.parse(toolCall.arguments).order));
+    },
+    async "a141172b's approvals"(run, pay) {
+      for (const { interrupt, toolCall, response } of (await run.history()).interrupts) {
+        if (toolCall?.name !== "refund" || response?.approved !== true) continue;
+        await run.tool(interrupt.toolCallId, () => pay(JSON.parse(toolCall.arguments).order));
+      }
+    },
+  };
+
+  /** ask lets a run ask about a call. Both have the id of the run. @param {{ runId: string }} run */
+  async function ask({ runId }) {
+    const { done } = await log.record(async (run) => {
+      await run.step("model", (step) => step.toolCall(runId, "refund", { order: runId }));
+      run.interrupt(runId, { toolCallId: runId, expects: "approval" });
+    }, { runId });
+    await done;
+    return runId;
+  }
+
+  /** approve sends the request of the web UI, and returns the id of its run. @param {string} threadId @param {string} asker */
+  async function approve(threadId, asker) {
+    const resume = decision(/** @type {any} */ ({ interruptId: asker, runId: asker }), { approved: true });
+    const body = JSON.stringify({ threadId, takeoverMs: 60_000, input: { resume } });
+    return /** @type {any} */ (await (await fetch(`${cluster.urls[0]}/v1/runs`, { method: "POST", body })).json()).runId;
+  }
+
+  /** outcomeOf runs a loop, and returns what it has paid, or else its error. @param {string} runId @param {(typeof loops)[string]} loop */
+  async function outcomeOf(runId, loop, host = log) {
+    const paid = /** @type {string[]} */ ([]), { input } = /** @type {any} */ (await eventsOf(runId))[0];
+    await (await host.record((run) => loop(Object.create(run, { input: { value: input } }), (id) => void paid.push(id)), { runId })).done;
+    return paid.join() || (await log.run(runId))?.error?.code;
+  }
+
+  /** @param {string} runId */
+  const eventsOf = async (runId) => /** @type {any} */ (await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/events`)).json()).events.map((/** @type {any} */ { event }) => event);
+
+  for (const [name, loop] of Object.entries(loops)) {
+    for (const level of [14, 15, 16].filter((level) => level > 14 || name.startsWith("5ad7ccf2"))) {
+      it(`${name} pays jobs that are approved at once, with the package of level ${level}`, async () => {
+        const threadId = crypto.randomUUID(), host = released[level].runlog(cluster.urls), jobs = [];
+        for (const order of ["A", "B", "C"]) jobs.push(await ask(await host.ask({ messages: [user(order)] }, { threadId, newBranch: true })));
+        const approvals = await Promise.all(jobs.map((job) => approve(threadId, job)));
+        assert.deepEqual(await Promise.all(approvals.map((runId) => outcomeOf(runId, loop, host))), jobs);
+      });
+    }
+  }
+
+  /** Each edits the first message of a thread, and gives it a new id. @type {Record<string, (modules: any, client: Runlog, threadId: string, shownRunId: string) => Promise<unknown>>} */
+  const editors = {
+    submit: (_, client, threadId, shownRunId) => client.submit({ messages: [user("Edited")] }, { threadId, shownRunId }),
+    async chatResponse({ chatResponse }, client, id) {
+      const messages = [{ id: unique("message"), role: "user", parts: [{ type: "text", text: "Edited" }] }];
+      await (await chatResponse(client, { id, messages }, { fromPage: true, onBusy: "enqueue" })).body.cancel();
+    },
+  };
+  for (const [name, edit] of Object.entries(editors)) {
+    for (const level of [14, 15, 16]) {
+      it(`no loop pays a job that asks while ${name} of level ${level} replaces it`, async () => {
+        const threadId = crypto.randomUUID(), job = await log.ask({ messages: [user("A")] }, { threadId, newBranch: true });
+        /** @type {Promise<string> | undefined} */
+        let asked;
+        const page = released[level].runlog(cluster.urls, { async fetch(/** @type {any} */ url, /** @type {RequestInit} */ init) {
+          if (init?.method === "POST") await (asked ??= ask(job));
+          return fetch(url, init);
+        } });
+        await edit(released[level], page, threadId, job.runId);
+        const replacement = await ask((await log.thread(threadId)).runs[0]);
+        for (const loop of Object.values(loops)) assert.equal(await outcomeOf(await approve(threadId, job.runId), loop), "interrupt_outdated");
+        assert.equal(await outcomeOf(await approve(threadId, replacement), loops["a141172b's approvals"]), replacement);
+      });
+    }
   }
 });
 

@@ -44,8 +44,19 @@ export async function promptOf(approved, calls, conversation, options) {
 /** runsElsewhere reports whether the browser or the provider executes a tool. @param {any} tool */
 const runsElsewhere = (tool) => tool !== undefined && !tool.execute;
 
+/**
+ * isForOthers reports whether the SDK leaves an approved call to the browser or to the provider.
+ * @param {any} tool
+ * @param {any[]} messages
+ * @param {ApprovedCall} call
+ */
+export function isForOthers(tool, messages, { interrupt }) {
+  const isOfProvider = (/** @type {any} */ part) => part.approvalId === interrupt.id && part.providerExecuted;
+  return runsElsewhere(tool) || messages.flatMap(partsOf).some(isOfProvider);
+}
+
 /** inputsOf returns the input of a call after and before the schema of its tool. @param {ApprovedCall} call */
-function inputsOf(call) {
+export function inputsOf(call) {
   const sent = parsed(call.arguments) ?? {}, { input = sent, inputSchemaInput = sent } = markOf(call.interrupt);
   return [input, inputSchemaInput];
 }
@@ -76,7 +87,7 @@ export function checkGivenCall(approved, call, messages) {
   const { request, made, isDue } = partsFor(messages, call);
   if (!isDue) return;
   for (const input of [made.input, request.inputSchemaInput ?? made.input]) {
-    approved.checkGiven(call, { name: made.toolName, input: parsed(encode(input ?? {}).json) }, inputsOf(call));
+    approved.checkGiven(call, { name: made.toolName, input: parsed(encode(input ?? {}).json) }, [...inputsOf(call), call.editedArgs]);
   }
 }
 
@@ -86,19 +97,33 @@ export function checkGivenCall(approved, call, messages) {
  * @param {ApprovedCall} call
  */
 export function withCallAsShown(messages, call) {
-  const { request, made } = partsFor(messages, call), [input, inputSchemaInput] = inputsOf(call);
+  const { made } = partsFor(messages, call), [input, inputSchemaInput] = inputsOf(call);
+  if (!made) return messages;
+  const isSame = canonical(parsed(encode(made.input).json)) === canonical(input); // it can have values that JSON lacks
+  const isParsed = canonical(input) !== canonical(inputSchemaInput);
+  return withInput(messages, call, isSame ? made.input : input, isParsed ? inputSchemaInput : undefined);
+}
+
+/**
+ * withInput returns model messages in which a call has an input.
+ * @param {any[]} messages
+ * @param {ApprovedCall} call
+ * @param {unknown} input after the schema of the tool
+ * @param {unknown} inputSchemaInput before it, or nothing
+ */
+export function withInput(messages, call, input, inputSchemaInput) {
+  const { request, made } = partsFor(messages, call);
   if (!made) return messages;
   const { inputSchemaInput: _, ...plainRequest } = request;
-  const isSame = canonical(parsed(encode(made.input).json)) === canonical(input); // it can have values that JSON lacks
   const shown = new Map([
-    [made, { ...made, toolName: call.name, input: isSame ? made.input : input }],
-    [request, canonical(input) === canonical(inputSchemaInput) ? plainRequest : { ...request, inputSchemaInput }],
+    [made, { ...made, toolName: call.name, input }],
+    [request, inputSchemaInput === undefined ? plainRequest : { ...request, inputSchemaInput }],
   ]);
   return messages.map((message) => (partsOf(message).some((part) => shown.has(part)) ? { ...message, content: partsOf(message).map((part) => shown.get(part) ?? part) } : message));
 }
 
 /**
- * expectCalls notes the approved calls that the SDK must execute. It throws if the SDK would ignore an edit.
+ * expectCalls notes the approved calls that the SDK must execute.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall[]} calls
  * @param {any} options of `streamText`
@@ -106,13 +131,8 @@ export function withCallAsShown(messages, call) {
 export function expectCalls(approved, calls, { tools, prompt, messages = prompt }) {
   const given = Array.isArray(messages) ? messages : [];
   for (const call of calls) {
-    const tool = tools?.[call.name], { id, interrupt, editedArgs } = call;
-    const isOfProvider = given.flatMap(partsOf).some(({ approvalId, providerExecuted }) => approvalId === interrupt.id && providerExecuted);
-    if (isOfProvider || runsElsewhere(tool)) approved.settled.add(id);
+    const tool = tools?.[call.name], { id, interrupt } = call;
+    if (isForOthers(tool, given, call)) approved.settled.add(id);
     else if (tool || (markOf(interrupt).input !== undefined && partsFor(given, call).isDue)) approved.expect(call); // a deploy can have removed the tool
-    const isEdited = editedArgs !== undefined && !inputsOf(call).some((input) => canonical(input) === canonical(editedArgs));
-    if (isEdited && isApprovedIn(given, call)) {
-      throw approved.rejectEdit(`The decision about the interrupt ${interrupt.id} has editedArgs, which the AI SDK cannot apply. Approve the call as it is, or deny it.`);
-    }
   }
 }

@@ -122,6 +122,7 @@ export class Chunks {
     const { toolCallId } = end;
     const call = this.#calls.get(toolCallId);
     this.#calls.delete(toolCallId);
+    if (markOf(call?.start).edited) return yield* this.#edit(call?.start, call?.args);
     if (!call || markOf(call.start).parsed) return; // `onToolCall` must not get the call twice
     if (isWithdrawal(end)) return yield* this.#withdraw("toolCallId", toolCallId);
     const { providerMetadata, providerExecuted = call.start.metadata?.providerTool, dynamic, title, toolMetadata } = { ...markOf(call.start), ...markOf(end) };
@@ -130,6 +131,18 @@ export class Chunks {
     const type = input === undefined ? "tool-input-start" : "tool-input-available";
     this.#callIds.push(toolCallId);
     yield* this.#newPart(call.start, { type, toolCallId, toolName: call.start.toolCallName, input, providerMetadata, providerExecuted, dynamic, title, toolMetadata });
+  }
+
+  /**
+   * edit gives a call of the page the input of its approver. `tool-input-available` would call `onToolCall` again.
+   * @param {any} start
+   * @param {string | undefined} inputTextDelta
+   */
+  *#edit(start, inputTextDelta) {
+    const toolCallId = findCall(this.#callIds, start.toolCallId);
+    if (toolCallId === undefined) return; // the call is in an earlier answer
+    yield { type: "tool-input-start", toolCallId, toolName: start.toolCallName, dynamic: markOf(start).dynamic };
+    yield { type: "tool-input-delta", toolCallId, inputTextDelta };
   }
 
   /** @param {any} event */

@@ -161,6 +161,10 @@ export function addChunk(parts, chunk) {
     if (repaired) repaired.input = chunk.input;
     else parts.push({ toolCallId, input: chunk.input });
   }
+  if (type === "tool-input-delta") {
+    const edited = parts.findLast((part) => part.toolCallId === toolCallId); // by an approver
+    if (edited) edited.input = JSON.parse(chunk.inputTextDelta);
+  }
   if (type === "tool-output-available") Object.assign(parts.findLast((part) => part.toolCallId === toolCallId) ?? {}, { output: chunk.output });
 }
 

@@ -5,10 +5,12 @@ import { openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/instructions.js";
 import { onlyClosesOlder } from "../conversation/questions.js";
 import { fallback } from "../error.js";
+import { flagOf } from "../options/checks.js";
 import { refuseMistakes } from "../options/names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { checkApprovals, withRealApprovals } from "./approvals.js";
 import { checkGivenCall, endOfReply, expectCalls, idIn, isApprovedIn, promptOf, withCallAsShown } from "./approved-calls.js";
+import { EditedCalls } from "./edited-calls.js";
 import { Loop } from "./loop.js";
 import { durableModel, silentModel } from "./model.js";
 import { Steering } from "./steer.js";
@@ -26,7 +28,7 @@ const invoking = new WeakSet();
  * @param {any} [given]
  */
 export async function invoke(run, agent, given = {}) {
-  const { noRepeat = [], allowUntrustedInstructions, steer, approvalsNeed, toolTimeoutMs, storeInstructions, ...options } = given;
+  const { noRepeat = [], allowUntrustedInstructions, allowUntrustedEdits, steer, approvalsNeed, toolTimeoutMs, storeInstructions, ...options } = given;
   const loop = new Loop(scopeOf(run), { approvalsNeed, toolTimeoutMs, storeInstructions });
   const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
   if (typeof agent !== "function" && !(agent?.settings && agent.stream)) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
@@ -65,9 +67,12 @@ export async function invoke(run, agent, given = {}) {
       options[name] = await withRealApprovals(messages, run.runId, history, Boolean(approvalsNeed), approved);
     }
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
-    const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, (settings) => {
+    const edits = new EditedCalls(run[stepsMember].approved, history, flagOf("allowUntrustedEdits", allowUntrustedEdits));
+    loop.edits = edits.events;
+    const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, async (settings) => {
       expectCalls(run[stepsMember].approved, due, settings);
-      return withSteps(loop, steering, settings, noRepeat, notesOf(run[stepsMember], history, steering));
+      const edited = await edits.apply(settings, approved, due);
+      return withSteps(loop, steering, edited, noRepeat, notesOf(run[stepsMember], history, steering));
     });
     await loop.steps.run(() => loop.follow(result.fullStream));
     loop.scope.answerWith(result, () => ((options.output ?? agent.settings?.output) && !loop.isIdle ? result.output : result.text));
@@ -129,11 +134,11 @@ function notesOf(steps, history, { taken }) {
  * start starts the loop. `invoke` throws its errors, so the SDK need not print them.
  * @param {any} agent
  * @param {any} options
- * @param {(settings: any) => any} change
+ * @param {(settings: any) => Promise<any>} change
  */
-function start(agent, options, change) {
+async function start(agent, options, change) {
   const onError = () => {};
-  if (typeof agent === "function") return agent({ onError, ...change(options) });
+  if (typeof agent === "function") return agent({ onError, ...(await change(options)) });
   const prepareCall = async (/** @type {any} */ call) => change((await agent.settings.prepareCall?.(call)) ?? call);
   // Other runs use the same agent at the same time, so it stays as it is.
   return Object.create(agent, { settings: { value: { onError, ...agent.settings, prepareCall } } }).stream(options);

@@ -24,6 +24,8 @@ export class Loop {
   executed = new Set();
   /** The ids of earlier calls that stay without a result. @type {Set<string>} */
   takenIds = new Set();
+  /** The events that give approved calls the input of their approvers. @type {Map<string, object[]>} */
+  edits = new Map();
   /** The tools that the SDK has. @type {Record<string, any> | undefined} */
   tools;
   /** The objects in which tools can keep something for later ones. */

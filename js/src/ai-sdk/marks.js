@@ -11,6 +11,7 @@ import { parsed } from "../json.js";
  * @property {boolean} [providerExecuted] of a call
  * @property {boolean} [dynamic] of a call
  * @property {boolean} [parsed] of a call that starts again with the input that its schema has made
+ * @property {boolean} [edited] of a call that starts again with the input of its approver
  * @property {string} [title] of a call
  * @property {unknown} [toolMetadata] of a call
  * @property {string} [signature] of an interrupt: the SDK has signed the approval request

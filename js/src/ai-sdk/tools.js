@@ -20,13 +20,14 @@ export function durableTool(loop, name, tool, repeat) {
     if (!loop.limitsTools) steps.endWith(options.abortSignal);
     const first = steps.reuse(toolCallId);
     if (first) return first.then(({ output }) => output, asRecorded);
+    const edit = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
     return steps.tool(toolCallId, (attempt) => {
       const json = jsonOf(input);
       if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
       const { step } = attempt;
       const abortSignal = timeoutMs === undefined ? options.abortSignal : loop.limitsTools ? AbortSignal.any([options.abortSignal, step.signal]) : step.signal;
       return lastOf(tool.execute(input, { ...options, abortSignal, step }));
-    }, settings).catch(asRecorded);
+    }, { ...settings, edit }).catch(asRecorded);
   };
   return { ...tool, execute };
 }
@@ -49,7 +50,7 @@ export function durableRepair(loop, repair) {
 }
 
 /** jsonOf returns the input that a schema has made. It can be any value. @param {unknown} input */
-function jsonOf(input) {
+export function jsonOf(input) {
   try {
     return encode(input).json;
   } catch {

@@ -174,7 +174,7 @@ class Calls {
     const result = this.#results.get(toolCallId);
     const asked = this.#interrupts.get(toolCallId);
     const sent = parsed(args) ?? {};
-    const { input = sent, inputSchemaInput = sent } = markOf(asked?.interrupt);
+    const { input = sent, inputSchemaInput = sent } = markOf(call).edited ? {} : markOf(asked?.interrupt);
     const approval = asked && approvalOf(asked, JSON.stringify(input) === JSON.stringify(inputSchemaInput) ? undefined : inputSchemaInput);
     const part = {
       ...(dynamic ? { type: "dynamic-tool", toolName: name } : { type: `tool-${name}` }), toolCallId, input, providerExecuted, title, toolMetadata,

@@ -9,7 +9,7 @@ const hasMembers = (value) => typeof value === "object" && !(Symbol.iterator in 
 const kinds = [
   [/^(?:lease|takeover|expiresIn)Ms$/, "a finite number", Number.isFinite],
   [/Ms$|^maxTakeovers$/, "a number", (value) => typeof value === "number" && !Number.isNaN(value)],
-  [/^(?:live|edits|result|summary|newBranch|paused|attach|allowUntrustedInstructions)$/, "true or false", (value) => typeof value === "boolean"],
+  [/^(?:live|edits|result|summary|newBranch|paused|attach|allowUntrustedInstructions|allowUntrustedEdits)$/, "true or false", (value) => typeof value === "boolean"],
   [/Id$|^(?:holder|tenant|prefix|threadPrefix|tool|reason|message|onBusy|zone|sub)$/, "a string", (value) => typeof value === "string"],
   [/^(?:fetch|onRetry|onEnd|onError|onQueue)$/, "a function", (value) => typeof value === "function"],
   [/^(?:input|metadata)$/, "a plain object", hasMembers],

@@ -59,7 +59,7 @@ export const optionNames = /** @type {const} */ ({
   limit: ["key", "max"],
   "a grant": ["may", "thread", "run", "epoch", "stream", "prefix", "runs"],
 
-  "invoke of the AI SDK": [...invoke, "steer"],
+  "invoke of the AI SDK": [...invoke, "steer", "allowUntrustedEdits"],
   toModelMessages: ["tools", "allowUntrustedInstructions"],
   chatResponse: ["answerId", "body", "stopWith", "trusted", "fromTable", "fromPage", "waitMs", ...hiding, ...ask],
   resumeResponse: ["lacks", "endedWithinMs", "waitMs", "signal", ...hiding],

@@ -8,7 +8,8 @@ import { errorOf, stepFailureOf } from "./failure.js";
 /** @import { Attempt, Finished, Metadata, Outbox } from "../types.js" */
 
 /**
- * @typedef {{ id: string, metadata?: (value: unknown) => Metadata | undefined }} Call
+ * @typedef {{ id: string, metadata?: (value: unknown) => Metadata | undefined, edit?: object[] }} Call
+ * `edit` has the events that give the call the input of its approver. They are stored only together with its result
  * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has emitted
  * @typedef {{ name: string, call?: Call, recall?: Recall, exact?: boolean } & Pick<Finished, "notes" | "context">} Subject the step. A tool has a `call`.
  * `exact` is the option of `encode`
@@ -30,9 +31,16 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
   }
   const result = resultEvent(call.id, value, call.metadata?.(value), exact);
   const isText = typeof value === "string";
-  await outbox.store(() => [...attempt.kept(), write(result), write(stepRecord({ step: name, result: isText ? "text" : "json", notes, context, ...attempt.cost }))]);
+  await outbox.store(() => [...attempt.kept(), ...withEdit(call, result), write(stepRecord({ step: name, result: isText ? "text" : "json", notes, context, ...attempt.cost }))]);
   return isText ? value : decode(JSON.parse(result.content), result.metadata?.[typesKey]);
 }
+
+/**
+ * withEdit returns the events that give a call its result.
+ * @param {Call} call
+ * @param {object} result
+ */
+const withEdit = ({ edit = [] }, result) => [...edit, result].map((event) => write(event));
 
 /**
  * storeError stores the failure of a step.
@@ -44,7 +52,7 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
  */
 export function storeError(outbox, { name, call, notes, context }, attempt, error, code) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
-  return storeFailure(outbox, { step: name, ...stepFailureOf(error), ...(code && { code }), error: text, notes, context, ...attempt?.mark, ...attempt?.cost }, call && resultEvent(call.id, text, { failed: true }), attempt);
+  return storeFailure(outbox, { step: name, ...stepFailureOf(error), ...(code && { code }), error: text, notes, context, ...attempt?.mark, ...attempt?.cost }, call && withEdit(call, resultEvent(call.id, text, { failed: true })), attempt);
 }
 
 /**
@@ -65,7 +73,7 @@ export function storeRetry(outbox, attempt, { name, until, clock, error }) {
  * @param {string} [code]
  */
 export function storeInterruption(outbox, { name, call, notes, context }, attempt, code) {
-  const result = call && resultEvent(call.id, interruptedResult(code), { interrupted: true });
+  const result = call && withEdit(call, resultEvent(call.id, interruptedResult(code), { interrupted: true }));
   return storeFailure(outbox, { step: name, interrupted: true, code, notes, context, ...attempt?.cost }, result, attempt);
 }
 
@@ -98,13 +106,13 @@ export async function storeCopy(outbox, begin, { step, value, types, error, caus
 /**
  * @param {Outbox} outbox
  * @param {Finished} record
- * @param {object | undefined} result
+ * @param {string[] | undefined} result the events that end the call of a tool
  * @param {Attempt} [attempt]
  * @returns {Promise<Finished>}
  */
 async function storeFailure(outbox, record, result, attempt) {
   try {
-    await outbox.store(() => [...(attempt?.withdrawn() ?? []), ...(result ? [write(result)] : []), write(stepRecord(record))]);
+    await outbox.store(() => [...(attempt?.withdrawn() ?? []), ...(result ?? []), write(stepRecord(record))]);
     return record;
   } catch (error) {
     if (!result || !isRefusedEvent(error)) throw error;

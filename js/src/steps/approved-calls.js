@@ -1,5 +1,6 @@
 // The run of an adapter executes each approved call as the asking run has stored it. Otherwise it fails, and the interrupt reopens.
 import { callIn, resolutionOf } from "../cluster/asked-calls.js";
+import { hasTrustedEdits } from "../cluster/trusted-edits.js";
 import { readThread } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
 import { approves, outdatedApproval, refuses } from "../conversation/questions.js";
@@ -81,6 +82,11 @@ export class ApprovedCalls {
   /** reject fails the run for a call that cannot run any more, and returns the error. @param {ApprovedCall} call */
   reject({ interrupt }) {
     return this.#fail(outdatedApproval(interrupt.id));
+  }
+
+  /** hasTrustedEdits reports whether a credential with `write` has sent the edits of the run by itself. */
+  hasTrustedEdits() {
+    return hasTrustedEdits(this.#nodes, this.#hold);
   }
 
   /** rejectEdit fails the run for a change of a call, and returns the error. @param {string} message */

@@ -135,12 +135,12 @@ export class Scope {
    * @template T
    * @param {string} callId
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
-   * @param {Options & { metadata?: (value: unknown) => Metadata | undefined }} [options]
+   * @param {Options & { metadata?: (value: unknown) => Metadata | undefined, edit?: object[] }} [options]
    * @returns {Promise<T>}
    */
-  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, ...options } = {}) {
+  tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, ...options } = {}) {
     this.#steps.toolPlaces.set(callId, this.prefix);
-    const outcome = this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata }, ...options });
+    const outcome = this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata, edit }, ...options });
     if (!this.#steps.hasCall(callId)) this.executions.keep(callId, async () => ({ output: await outcome }));
     return outcome;
   }
