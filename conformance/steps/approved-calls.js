@@ -47,6 +47,12 @@ const scenarios = {
     assert.deepEqual(await callsAfter(thread, host, decide({ approved: false })), []);
   },
 
+  async "the older of two independent jobs gets its approved call"(thread, host) {
+    await write(thread, { newBranch: true }, call('{"euros":10}'), asks);
+    await write(thread, { newBranch: true }, { type: "RUN_FINISHED" });
+    assert.deepEqual(await callsAfter(thread, host, yes), [{ name: "refund", arguments: '{"euros":10}' }]);
+  },
+
   async "an approved call that has finished with an edit does not run again"(thread, host) {
     await write(thread, {}, call('{"euros":10}'), asks);
     const first = await thread.ask(edited);

@@ -8,7 +8,6 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/event/scan"
 	"github.com/runlog/runlog/fsm/internal/read"
 	"github.com/runlog/runlog/fsm/internal/state"
 	"github.com/runlog/runlog/fsm/stored"
@@ -131,7 +130,7 @@ func readStart(ctx context.Context, s *state.RunRead) (start rootStart, err erro
 	if err != nil {
 		return start, err
 	}
-	start.isIndependent = string(scan.Member(scan.Member(record.Raw, "metadata"), event.IndependentKey)) == "true"
+	start.isIndependent = gjson.GetBytes(record.Raw, "metadata."+gjson.Escape(event.IndependentKey)).Type == gjson.True
 	for _, id := range gjson.GetBytes(record.Raw, `input.messages.#(role=="user")#.id`).Array() {
 		start.messageID = id.String()
 	}
