@@ -203,16 +203,25 @@ for (const host of Object.keys(hosts)) {
     });
 
     it("each independent job pays once, and has only its own history", async () => {
-      const chat = new Chat(host), job = { branch: { newBranch: true } };
-      const [first, second, third] = [await chat.request(10, job), await chat.request(20, job), await chat.request(30, job)];
+      const chat = new Chat(host);
+      const job = { branch: { newBranch: true } };
+      const [first, second, third] = [
+        await chat.request(10, job),
+        await chat.request(20, job),
+        await chat.request(30, job),
+      ];
       assert.deepEqual(await chat.approve(first, { onModel: breakOff }).then(({ paid }) => paid), [10]);
       assert.deepEqual([await chat.approve(second), await chat.calls()], [paid(20), ['{"euros":20}']]);
       assert.deepEqual([await chat.approve(first), await chat.calls()], [unpaid("completed"), ['{"euros":10}']]);
-      assert.deepEqual([await chat.approve(third), await chat.approve(first)], [paid(30), unpaid("interrupt_not_pending")]);
+      assert.deepEqual(
+        [await chat.approve(third), await chat.approve(first)],
+        [paid(30), unpaid("interrupt_not_pending")],
+      );
     });
 
     it("the error names the remedy for a job that the log cannot tell from an edit", async () => {
-      const chat = new Chat(host), older = await chat.request(10);
+      const chat = new Chat(host);
+      const older = await chat.request(10);
       await chat.request(20, { branch: { newBranch: true } });
       assert.deepEqual(await chat.approve(older), unpaid("interrupt_outdated"));
       assert.match(JSON.stringify((await log.thread(chat.threadId)).runs[0].error), /with that run as parentRunId/);
@@ -350,7 +359,9 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
   const editedArgs = { euros: 10 };
   const inCents = z.object({ euros: z.number().transform((euros) => euros * 100), to: z.string().default("card") });
   /** @param {Chat} chat @param {any} inputSchema @param {object} [more] */
-  const withSchema = (chat, inputSchema, more) => ({ tools: { pay: { inputSchema, needsApproval: true, execute: chat.pay, ...more } } });
+  const withSchema = (chat, inputSchema, more) => ({
+    tools: { pay: { inputSchema, needsApproval: true, execute: chat.pay, ...more } },
+  });
 
   /** @param {(input: unknown) => void} seen gets the input of the last call in a prompt */
   const watching = (seen) => ({
@@ -361,26 +372,39 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
 
   for (const fails of [false, true]) {
     it(`reaches the model and the page after the schema, also in later turns, if the tool ${fails ? "fails" : "returns"}`, async () => {
-      const chat = new Chat("the AI SDK"), inputs = /** @type {unknown[]} */ ([]), wanted = { euros: 1000, to: "CARD" };
+      const chat = new Chat("the AI SDK");
+      const inputs = /** @type {unknown[]} */ ([]);
+      const wanted = { euros: 1000, to: "CARD" };
       const execute = (/** @type {unknown} */ input) => (inputs.push(input), fails ? breakOff() : "paid");
-      const experimental_refineToolInput = { pay: (/** @type {any} */ input) => ({ ...input, to: input.to.toUpperCase() }) };
+      const experimental_refineToolInput = {
+        pay: (/** @type {any} */ input) => ({ ...input, to: input.to.toUpperCase() }),
+      };
       const plain = { ...withSchema(chat, inCents, { execute }), experimental_refineToolInput };
       const options = { ...plain, ...watching((input) => inputs.push(input)) };
       await chat.approve(await chat.request(900, { options: plain }), { editedArgs, options });
       await chat.turn({ messages: [user("Thanks")] }, { options });
       const parts = aiSdk.toUIMessages(await log.history(chat.threadId)).flatMap((message) => message.parts);
-      assert.deepEqual([...inputs, ...parts.flatMap((part) => ("input" in part ? [part.input] : []))], Array(4).fill(wanted));
+      assert.deepEqual(
+        [...inputs, ...parts.flatMap((part) => ("input" in part ? [part.input] : []))],
+        Array(4).fill(wanted),
+      );
     });
   }
 
   it("reaches an open page, whose next message stays on the branch", async (t) => {
-    const chat = new Chat("the AI SDK"), shown = await chat.request(900), transport = aiSdk.chatTransport(log);
-    const page = new Page({ id: chat.threadId, transport }), host = runlog(cluster.urls), isOpen = gate();
+    const chat = new Chat("the AI SDK");
+    const shown = await chat.request(900);
+    const transport = aiSdk.chatTransport(log);
+    const page = new Page({ id: chat.threadId, transport });
+    const host = runlog(cluster.urls);
+    const isOpen = gate();
     t.after(transport.watch(page));
     t.after(() => host.close());
     await shows(page, "Pay.|approval-requested");
     const pay = (/** @type {{ input: unknown }} */ { input }) => isOpen().then(() => chat.pay(input));
-    host.serve((run) => chat.framework({ aiSdk, tanstack }, run, { plan: [], approve: ["pay"], tools: { pay } }), { prefix: chat.threadId });
+    host.serve((run) => chat.framework({ aiSdk, tanstack }, run, { plan: [], approve: ["pay"], tools: { pay } }), {
+      prefix: chat.threadId,
+    });
     await log.ask({ resume: decision(shown, { approved: true, editedArgs }) }, { threadId: chat.threadId });
     await until("the page follows the run", () => page.status !== "ready");
     isOpen.open();
@@ -392,38 +416,67 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
   });
 
   it("is applied once by a fallback, a new host and a retry", async () => {
-    const chat = new Chat("the AI SDK"), seen = /** @type {unknown[]} */ ([]), options = watching((input) => seen.push(input));
-    const { runId } = await log.ask({ resume: decision(await chat.request(900), { approved: true, editedArgs }) }, { threadId: chat.threadId });
-    await (await log.record((run) => run.step("check", breakOff), { runId })).done;
-    const retry = await log.retry(runId), leaving = runlog(cluster.urls), statuses = [];
+    const chat = new Chat("the AI SDK");
+    const seen = /** @type {unknown[]} */ ([]);
+    const options = watching((input) => seen.push(input));
+    const { runId } = await log.ask(
+      { resume: decision(await chat.request(900), { approved: true, editedArgs }) },
+      { threadId: chat.threadId },
+    );
+    await (
+      await log.record((run) => run.step("check", breakOff), { runId })
+    ).done;
+    const retry = await log.retry(runId);
+    const leaving = runlog(cluster.urls);
+    const statuses = [];
     for (const client of [leaving, log]) {
-      const { done } = await client.record(async (run) => {
-        const invoke = () => chat.framework({ aiSdk, tanstack }, run, { plan: [], approve: ["pay"], tools: { pay: ({ input }) => chat.pay(input) }, options });
-        await run.step("check", () => {});
-        await invoke();
-        await (client === leaving ? new Promise(() => void leaving.drain({ withinMs: 0 })) : invoke());
-      }, { runId: retry.runId });
+      const { done } = await client.record(
+        async (run) => {
+          const invoke = () =>
+            chat.framework({ aiSdk, tanstack }, run, {
+              plan: [],
+              approve: ["pay"],
+              tools: { pay: ({ input }) => chat.pay(input) },
+              options,
+            });
+          await run.step("check", () => {});
+          await invoke();
+          await (client === leaving ? new Promise(() => void leaving.drain({ withinMs: 0 })) : invoke());
+        },
+        { runId: retry.runId },
+      );
       statuses.push((await done).status);
     }
     assert.deepEqual([statuses, chat.got, seen], [["released", "completed"], [editedArgs], Array(3).fill(editedArgs)]);
   });
 
   it("is checked by the approval policy", async () => {
-    const chat = new Chat("the AI SDK"), toolApproval = { pay: (/** @type {any} */ { euros }) => (euros > 1000 ? "denied" : "user-approval") };
+    const chat = new Chat("the AI SDK");
+    const toolApproval = { pay: (/** @type {any} */ { euros }) => (euros > 1000 ? "denied" : "user-approval") };
     const options = { toolApproval };
-    assert.deepEqual(await chat.approve(await chat.request(900, { options }), { editedArgs: { euros: 5000 }, options }), unpaid("completed"));
+    assert.deepEqual(
+      await chat.approve(await chat.request(900, { options }), { editedArgs: { euros: 5000 }, options }),
+      unpaid("completed"),
+    );
   });
 
   it("may also be in the program's messages", async () => {
     const chat = new Chat("the AI SDK");
-    assert.deepEqual(await chat.approve(await chat.request(900), { editedArgs, async around(invoke, run) {
-      const messages = JSON.stringify(await aiSdk.toModelMessages(await run.history()));
-      await invoke({ messages: JSON.parse(messages.replace('"euros":900', '"euros":10')) });
-    } }), paid(10));
+    assert.deepEqual(
+      await chat.approve(await chat.request(900), {
+        editedArgs,
+        async around(invoke, run) {
+          const messages = JSON.stringify(await aiSdk.toModelMessages(await run.history()));
+          await invoke({ messages: JSON.parse(messages.replace('"euros":900', '"euros":10')) });
+        },
+      }),
+      paid(10),
+    );
   });
 
   it("fails the run if it cannot be applied, whatever the agent does with the error", async () => {
-    const chat = new Chat("the AI SDK"), checked = zodSchema(z.object({ euros: z.number().min(100) }));
+    const chat = new Chat("the AI SDK");
+    const checked = zodSchema(z.object({ euros: z.number().min(100) }));
     for (const [options, edit] of /** @type {any[]} */ ([
       [withSchema(chat, inCents), { euros: "ten" }],
       [withSchema(chat, checked), editedArgs],
@@ -443,7 +496,9 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
   it("from a browser needs allowUntrustedEdits", async (t) => {
     const secure = await startCluster({ single: true, secure: true });
     t.after(() => secure.stop());
-    const { urls } = secure, options = { access: secure.root, fetch: secure.fetch }, backend = runlog(urls, options);
+    const { urls } = secure;
+    const options = { access: secure.root, fetch: secure.fetch };
+    const backend = runlog(urls, options);
     const ticket = await backend.ticket([{ may: ["read", "create"], prefix: "" }]);
     const browser = runlog(urls, { access: ticket, fetch: secure.fetch });
     /** @type {Record<string, (input: any, threadId: string) => Promise<{ runId: string }>>} */
@@ -453,10 +508,14 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
       "submit of 5ad7ccf2": (input, threadId) => released[14].runlog(urls, options).submit(input, { threadId }),
       "submit of a141172b": (input, threadId) => released[15].runlog(urls, options).submit(input, { threadId }),
       async "a forged mark"(input, threadId) {
-        const runId = crypto.randomUUID(), metadata = { "runlog.trustedEdits": true };
+        const runId = crypto.randomUUID();
+        const metadata = { "runlog.trustedEdits": true };
         const headers = { "Authorization": `Bearer ${ticket}`, "Content-Type": "application/json" };
         const body = JSON.stringify({ type: "RUN_STARTED", threadId, input, metadata });
-        assert.equal((await secure.fetch(`${urls[0]}/v1/stream/runs/${runId}`, { method: "PUT", headers, body })).status, 201);
+        assert.equal(
+          (await secure.fetch(`${urls[0]}/v1/stream/runs/${runId}`, { method: "PUT", headers, body })).status,
+          201,
+        );
         return { runId };
       },
       "ask": (input, threadId) => backend.ask(input, { threadId }),
@@ -464,34 +523,56 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
     };
     for (const [name, send] of Object.entries(senders)) {
       for (const allowUntrustedEdits of [false, true]) {
-        const threadId = crypto.randomUUID(), got = /** @type {unknown[]} */ ([]);
+        const threadId = crypto.randomUUID();
+        const got = /** @type {unknown[]} */ ([]);
         const play = async (/** @type {{ runId: string }} */ { runId }, /** @type {string[]} */ calls) => {
           /** @type {Agent} */
-          const agent = { plan: [], calls, input: { euros: 900 }, approve: ["pay"], tools: { pay: ({ input }) => got.push(input) }, options: { allowUntrustedEdits } };
-          await (await backend.record((run) => frameworks["the AI SDK"]({ aiSdk, tanstack }, run, agent), { runId })).done;
+          const agent = {
+            plan: [],
+            calls,
+            input: { euros: 900 },
+            approve: ["pay"],
+            tools: { pay: ({ input }) => got.push(input) },
+            options: { allowUntrustedEdits },
+          };
+          await (
+            await backend.record((run) => frameworks["the AI SDK"]({ aiSdk, tanstack }, run, agent), { runId })
+          ).done;
           return (await backend.run(runId))?.error?.code;
         };
         await play(await backend.ask({ messages: [user("Pay.")] }, { threadId }), ["pay"]);
         const [shown] = /** @type {any[]} */ ((await backend.history(threadId)).interrupts);
-        const code = await play(await send({ messages: [], resume: decision(shown, { approved: true, editedArgs }) }, threadId), []);
+        const code = await play(
+          await send({ messages: [], resume: decision(shown, { approved: true, editedArgs }) }, threadId),
+          [],
+        );
         const applies = allowUntrustedEdits || name.startsWith("ask");
-        assert.deepEqual([name, code, got], applies ? [name, undefined, [editedArgs]] : [name, "edit_not_supported", []]);
+        assert.deepEqual(
+          [name, code, got],
+          applies ? [name, undefined, [editedArgs]] : [name, "edit_not_supported", []],
+        );
       }
     }
   });
 });
 
 describe("the loops of the guides", { concurrency: 4 }, () => {
-  /** As docs/howto/chat.md and approvals.md had them. @type {Record<string, (run: any, pay: (id: string) => void) => Promise<unknown>>} */
+  /**
+   * As docs/howto/chat.md and approvals.md had them.
+   * @type {Record<string, (run: any, pay: (id: string) => void) => Promise<unknown>>}
+   */
   const loops = {
     async "5ad7ccf2, with the history for its reply"(run, pay) {
       await run.history();
       const [answer] = run.input.resume;
-      if (answer.status === "resolved" && answer.payload?.approved === true) await run.tool(answer.interruptId, () => pay(answer.interruptId));
+      if (answer.status === "resolved" && answer.payload?.approved === true)
+        await run.tool(answer.interruptId, () => pay(answer.interruptId));
     },
     async "a141172b's chat"(run, pay) {
       const [answer] = run.input.resume;
-      const { toolCall } = (await run.history()).interrupts.find((/** @type {any} */ { interruptId }) => interruptId === answer.interruptId);
+      const { toolCall } = (await run.history()).interrupts.find(
+        (/** @type {any} */ { interruptId }) => interruptId === answer.interruptId,
+      );
       await run.tool(answer.interruptId, () => pay(JSON.parse(toolCall.arguments).order));
     },
     async "a141172b's approvals"(run, pay) {
@@ -504,45 +585,72 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
 
   /** ask lets a run ask about a call. Both have the id of the run. @param {{ runId: string }} run */
   async function ask({ runId }) {
-    const { done } = await log.record(async (run) => {
-      await run.step("model", (step) => step.toolCall(runId, "refund", { order: runId }));
-      run.interrupt(runId, { toolCallId: runId, expects: "approval" });
-    }, { runId });
+    const { done } = await log.record(
+      async (run) => {
+        await run.step("model", (step) => step.toolCall(runId, "refund", { order: runId }));
+        run.interrupt(runId, { toolCallId: runId, expects: "approval" });
+      },
+      { runId },
+    );
     await done;
     return runId;
   }
 
-  /** approve sends the request of the web UI, and returns the id of its run. @param {string} threadId @param {string} asker */
+  /**
+   * approve sends the request of the web UI, and returns the id of its run.
+   * @param {string} threadId
+   * @param {string} asker
+   */
   async function approve(threadId, asker) {
     const resume = decision(/** @type {any} */ ({ interruptId: asker, runId: asker }), { approved: true });
     const body = JSON.stringify({ threadId, takeoverMs: 60_000, input: { resume } });
-    return /** @type {any} */ (await (await fetch(`${cluster.urls[0]}/v1/runs`, { method: "POST", body })).json()).runId;
+    return /** @type {any} */ (await (await fetch(`${cluster.urls[0]}/v1/runs`, { method: "POST", body })).json())
+      .runId;
   }
 
-  /** outcomeOf runs a loop, and returns what it has paid, or else its error. @param {string} runId @param {(typeof loops)[string]} loop */
+  /**
+   * outcomeOf runs a loop, and returns what it has paid, or else its error.
+   * @param {string} runId
+   * @param {(typeof loops)[string]} loop
+   */
   async function outcomeOf(runId, loop, host = log) {
-    const paid = /** @type {string[]} */ ([]), { input } = /** @type {any} */ (await eventsOf(runId))[0];
-    await (await host.record((run) => loop(Object.create(run, { input: { value: input } }), (id) => void paid.push(id)), { runId })).done;
+    const paid = /** @type {string[]} */ ([]);
+    const { input } = /** @type {any} */ (await eventsOf(runId))[0];
+    await (
+      await host.record((run) => loop(Object.create(run, { input: { value: input } }), (id) => void paid.push(id)), {
+        runId,
+      })
+    ).done;
     return paid.join() || (await log.run(runId))?.error?.code;
   }
 
   /** @param {string} runId */
-  const eventsOf = async (runId) => /** @type {any} */ (await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/events`)).json()).events.map((/** @type {any} */ { event }) => event);
+  const eventsOf = async (runId) =>
+    /** @type {any} */ (await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/events`)).json()).events.map(
+      (/** @type {any} */ { event }) => event,
+    );
 
   for (const [name, loop] of Object.entries(loops)) {
     for (const level of [14, 15, 16].filter((level) => level > 14 || name.startsWith("5ad7ccf2"))) {
       it(`${name} pays jobs that are approved at once, with the package of level ${level}`, async () => {
-        const threadId = crypto.randomUUID(), host = released[level].runlog(cluster.urls), jobs = [];
-        for (const order of ["A", "B", "C"]) jobs.push(await ask(await host.ask({ messages: [user(order)] }, { threadId, newBranch: true })));
+        const threadId = crypto.randomUUID();
+        const host = released[level].runlog(cluster.urls);
+        const jobs = [];
+        for (const order of ["A", "B", "C"])
+          jobs.push(await ask(await host.ask({ messages: [user(order)] }, { threadId, newBranch: true })));
         const approvals = await Promise.all(jobs.map((job) => approve(threadId, job)));
         assert.deepEqual(await Promise.all(approvals.map((runId) => outcomeOf(runId, loop, host))), jobs);
       });
     }
   }
 
-  /** Each edits the first message of a thread, and gives it a new id. @type {Record<string, (modules: any, client: Runlog, threadId: string, shownRunId: string) => Promise<unknown>>} */
+  /**
+   * Each edits the first message of a thread, and gives it a new id.
+   * @type {Record<string, (modules: any, client: Runlog, threadId: string, shownRunId: string) => Promise<unknown>>}
+   */
   const editors = {
-    submit: (_, client, threadId, shownRunId) => client.submit({ messages: [user("Edited")] }, { threadId, shownRunId }),
+    submit: (_, client, threadId, shownRunId) =>
+      client.submit({ messages: [user("Edited")] }, { threadId, shownRunId }),
     async chatResponse({ chatResponse }, client, id) {
       const messages = [{ id: unique("message"), role: "user", parts: [{ type: "text", text: "Edited" }] }];
       await (await chatResponse(client, { id, messages }, { fromPage: true, onBusy: "enqueue" })).body.cancel();
@@ -551,16 +659,20 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
   for (const [name, edit] of Object.entries(editors)) {
     for (const level of [14, 15, 16]) {
       it(`no loop pays a job that asks while ${name} of level ${level} replaces it`, async () => {
-        const threadId = crypto.randomUUID(), job = await log.ask({ messages: [user("A")] }, { threadId, newBranch: true });
+        const threadId = crypto.randomUUID();
+        const job = await log.ask({ messages: [user("A")] }, { threadId, newBranch: true });
         /** @type {Promise<string> | undefined} */
         let asked;
-        const page = released[level].runlog(cluster.urls, { async fetch(/** @type {any} */ url, /** @type {RequestInit} */ init) {
-          if (init?.method === "POST") await (asked ??= ask(job));
-          return fetch(url, init);
-        } });
+        const page = released[level].runlog(cluster.urls, {
+          async fetch(/** @type {any} */ url, /** @type {RequestInit} */ init) {
+            if (init?.method === "POST") await (asked ??= ask(job));
+            return fetch(url, init);
+          },
+        });
         await edit(released[level], page, threadId, job.runId);
         const replacement = await ask((await log.thread(threadId)).runs[0]);
-        for (const loop of Object.values(loops)) assert.equal(await outcomeOf(await approve(threadId, job.runId), loop), "interrupt_outdated");
+        for (const loop of Object.values(loops))
+          assert.equal(await outcomeOf(await approve(threadId, job.runId), loop), "interrupt_outdated");
         assert.equal(await outcomeOf(await approve(threadId, replacement), loops["a141172b's approvals"]), replacement);
       });
     }

@@ -87,7 +87,8 @@ export function checkGivenCall(approved, call, messages) {
   const { request, made, isDue } = partsFor(messages, call);
   if (!isDue) return;
   for (const input of [made.input, request.inputSchemaInput ?? made.input]) {
-    approved.checkGiven(call, { name: made.toolName, input: parsed(encode(input ?? {}).json) }, [...inputsOf(call), call.editedArgs]);
+    const given = { name: made.toolName, input: parsed(encode(input ?? {}).json) };
+    approved.checkGiven(call, given, [...inputsOf(call), call.editedArgs]);
   }
 }
 

@@ -1,4 +1,4 @@
-// An approver's `editedArgs`. The SDK gets the edited call in its messages, so its approval policy and the model see it, too.
+// An approver's `editedArgs`. The SDK gets the edited call in its messages, so its policy and the model see it.
 import { callIn } from "../cluster/asked-calls.js";
 import { callEvents } from "../events.js";
 import { canonical, isObject } from "../json.js";
@@ -28,7 +28,8 @@ export class EditedCalls {
   }
 
   /**
-   * apply returns options of `streamText` whose messages have the edited calls. It fails the run if it cannot apply an edit.
+   * apply returns options of `streamText` whose messages have the edited calls.
+   * It fails the run if it cannot apply an edit.
    * @param {any} options
    * @param {ApprovedCall[]} calls
    * @param {ApprovedCall[]} due those that the run has not executed yet

@@ -28,7 +28,10 @@ const invoking = new WeakSet();
  * @param {any} [given]
  */
 export async function invoke(run, agent, given = {}) {
-  const { noRepeat = [], allowUntrustedInstructions, allowUntrustedEdits, steer, approvalsNeed, toolTimeoutMs, storeInstructions, ...options } = given;
+  const {
+    noRepeat = [], allowUntrustedInstructions, allowUntrustedEdits, steer, approvalsNeed, toolTimeoutMs,
+    storeInstructions, ...options
+  } = given;
   const loop = new Loop(scopeOf(run), { approvalsNeed, toolTimeoutMs, storeInstructions });
   const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
   if (typeof agent !== "function" && !(agent?.settings && agent.stream)) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
@@ -67,7 +70,8 @@ export async function invoke(run, agent, given = {}) {
       options[name] = await withRealApprovals(messages, run.runId, history, Boolean(approvalsNeed), approved);
     }
     followTimeouts(loop, options.abortSignal, options.timeout ?? agent.settings?.timeout);
-    const edits = new EditedCalls(run[stepsMember].approved, history, flagOf("allowUntrustedEdits", allowUntrustedEdits));
+    const allowsUntrusted = flagOf("allowUntrustedEdits", allowUntrustedEdits);
+    const edits = new EditedCalls(run[stepsMember].approved, history, allowsUntrusted);
     loop.edits = edits.events;
     const result = await start(agent, { ...options, abortSignal: loop.steps.signal }, async (settings) => {
       expectCalls(run[stepsMember].approved, due, settings);

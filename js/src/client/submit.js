@@ -140,7 +140,7 @@ async function sendDecisions(request) {
 }
 
 /**
- * asForwarded marks a decision with an edit. The client's credential can have `write`, but the edit is that of a frontend.
+ * asForwarded marks a decision with an edit. The client's credential can have `write`, but a frontend has sent it.
  * @param {Json} decision
  */
 function asForwarded(decision) {

@@ -52,7 +52,9 @@ const withEdit = ({ edit = [] }, result) => [...edit, result].map((event) => wri
  */
 export function storeError(outbox, { name, call, notes, context }, attempt, error, code) {
   const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
-  return storeFailure(outbox, { step: name, ...stepFailureOf(error), ...(code && { code }), error: text, notes, context, ...attempt?.mark, ...attempt?.cost }, call && withEdit(call, resultEvent(call.id, text, { failed: true })), attempt);
+  const result = call && withEdit(call, resultEvent(call.id, text, { failed: true }));
+  const failure = { step: name, ...stepFailureOf(error), ...(code && { code }), error: text };
+  return storeFailure(outbox, { ...failure, notes, context, ...attempt?.mark, ...attempt?.cost }, result, attempt);
 }
 
 /**
