@@ -1,5 +1,6 @@
 """The checkpointer must behave as LangGraph's own InMemorySaver does."""
 
+import copy
 import random
 from typing import Any
 
@@ -8,9 +9,10 @@ import pytest
 from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.memory import InMemorySaver
 
+import ledger
 import runlog
 from runlog.langgraph import checkpointer
-from stage import Stage
+from stage import INTERRUPTED, Stage
 
 THREADS, NAMESPACES = ["t1", "t2"], ["", "child:1"]
 VALUES = [None, 0, "text", b"\xff", [1, {"a": [2]}], {"big": "x" * 5000}]
@@ -108,3 +110,26 @@ async def test_history_and_update_state(stage: Stage) -> None:
     await stage.turn(graphs.agent)
     await stage.turn(agent, {})
     assert (await stage.turn(graphs.agent, "next")).result["messages"][2].text == "a note"
+
+
+@pytest.mark.parametrize("copy_of", [copy.copy, copy.deepcopy])
+async def test_a_copy_of_the_checkpointer_writes_to_the_run(stage: Stage, copy_of: Any) -> None:
+    checkpoint = empty_checkpoint()
+
+    async def write(run: runlog.Run) -> None:
+        await copy_of(await checkpointer(run)).aput(config("t", ""), checkpoint, {}, {})
+
+    async def read(run: runlog.Run) -> Any:
+        return (await (await checkpointer(run)).aget_tuple(config("t", ""))).checkpoint
+
+    await stage.turn(write)
+    assert (await stage.turn(read)).result == checkpoint
+
+
+@pytest.mark.parametrize("copy_of", [copy.copy, copy.deepcopy])
+async def test_a_copy_of_a_tool_node_protects_its_tools(stage: Stage, copy_of: Any) -> None:
+    agent = graphs.runs(graphs.chat(tools=copy_of(graphs.tool_node(graphs.TOOLS))))
+    with ledger.holding(["pay"]):
+        await stage.release_at(agent, run_id := await stage.ask("!pay"), "pay")
+    await stage.take(agent, run_id)
+    assert (ledger.entries("pay"), await stage.contents("tool")) == (["pay"], [INTERRUPTED])

@@ -1,11 +1,12 @@
 """Transports and tools that name their run or their step."""
 
 import asyncio
+import copy
 import functools
 import json
 import threading
 from collections.abc import Iterator
-from contextvars import ContextVar
+from contextvars import Context, ContextVar
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
@@ -81,6 +82,23 @@ async def test_the_transport_of_a_tool_outside_runs_is_plain(stage: Stage) -> No
     assert await ask(transport) == [200, 200]
     outcome = await stage.turn(lambda _: ask(transport))  # as a shared worker would
     assert (outcome.result, stage.cluster.step_records(outcome.run_id)) == ([200, 200], [])
+
+
+@pytest.mark.parametrize("copy_of", [copy.copy, copy.deepcopy])
+async def test_copies_belong_to_the_run(stage: Stage, copy_of: Any) -> None:
+    calls = []
+
+    @durable_tool
+    async def charge() -> None:
+        calls.append(runlog.current_step())
+
+    async def agent(run: runlog.Run) -> None:
+        transport, tool = copy_of([copy_of(transport_for(run, PROVIDER)), copy_of(bind_to_run(charge, run))])
+        await Context().run(asyncio.create_task, ask(transport))
+        await Context().run(asyncio.create_task, tool())
+
+    await stage.twice(agent)
+    assert (await stage.contents("assistant"), len(calls)) == (["Hi", "Hi"], 1)
 
 
 async def test_a_bound_function_has_the_variables_of_its_place(stage: Stage) -> None:

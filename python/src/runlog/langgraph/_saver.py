@@ -51,6 +51,10 @@ class Saver(BaseCheckpointSaver[int]):
         """The namespaces of the graphs that have begun or continued with this checkpointer."""
         self._edited: set[str] = set()  # the namespaces whose messages have changed without a new version
 
+    def __deepcopy__(self, _: object) -> "Saver":
+        """The copy of a graph or a config must write to the same run."""
+        return self
+
     def with_allowlist(self, extra_allowlist: Collection[tuple[str, ...]]) -> "Saver":
         """Allows more classes in this very object. A copy would leave the results of tools without them."""
         self.serde = super().with_allowlist(extra_allowlist).serde

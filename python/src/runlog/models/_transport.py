@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import copy
 import json
 import sys
 from collections.abc import Iterator
@@ -129,6 +130,10 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         """Closes the connections of asynchronous clients."""
         for client in self._clients.take("AsyncClient") if self._owns_clients else ():
             await client.aclose()
+
+    def __deepcopy__(self, _: object) -> "DurableTransport":
+        """A copy belongs to the same run, and shares the connections."""
+        return copy.copy(self)
 
     def __enter__(self) -> "DurableTransport":
         return self

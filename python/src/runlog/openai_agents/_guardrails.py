@@ -24,6 +24,8 @@ def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> 
 
 
 def _durable(invocation: Invocation, guardrail: Any) -> Any:
+    if invocation.owns(guardrail.guardrail_function):
+        return guardrail
     label, of_agent = guardrail.get_name(), isinstance(guardrail, InputGuardrail | OutputGuardrail)
 
     async def check_once(*arguments: Any) -> Any:
@@ -50,7 +52,7 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
 
     copied = copy.copy(guardrail)
     copied.name = label
-    copied.guardrail_function = check_input if isinstance(guardrail, InputGuardrail) else check_once
+    copied.guardrail_function = invocation.own(check_input if isinstance(guardrail, InputGuardrail) else check_once)
     return copied
 
 

@@ -64,7 +64,7 @@ def durable_handoff(
         return copy_of(found[0] if len(found) == 1 else await handoff.on_invoke_handoff(context, arguments))
 
     copied = copy.copy(handoff)
-    copied.on_invoke_handoff = invoke
+    copied.on_invoke_handoff = invocation.own(invoke)
     if describe_failure:
         copied.failure_error_function = lambda context, error: (
             str(error) if isinstance(error, _Declined) else describe_failure(context, error)

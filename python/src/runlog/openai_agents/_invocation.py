@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, TypeVar
 
 from agents import Agent, RunConfig
 
@@ -17,6 +17,10 @@ from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_task import Options, perform
 from ._display import Display
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+_OWNER = "_runlog_invocation"
 
 
 @dataclass
@@ -59,6 +63,15 @@ class Invocation:
     def has_output_guardrails(self) -> bool:
         """Whether a guardrail can reject the final output of the agent that has the turn."""
         return bool(self.agent.output_guardrails or self.config.output_guardrails)
+
+    def own(self, function: F) -> F:
+        """Marks a function that makes steps. Each copy of its tool, handoff or guardrail has it, too."""
+        setattr(function, _OWNER, self)
+        return function
+
+    def owns(self, function: object) -> bool:
+        """Returns whether `own` has marked a function, or the one that it wraps with `functools.wraps`."""
+        return getattr(function, _OWNER, None) is self
 
     def id_of_step(self, call_id: str) -> str:
         """Returns the id by which the log knows a call. The calls of an inner agent have no events, and so no limit."""

@@ -105,6 +105,19 @@ class Proxy(Model):
         """The SDK asks models for abilities that are not part of the interface."""
         return getattr(self.original, name)
 
+    def __copy__(self) -> "Proxy":
+        copied = object.__new__(type(self))
+        vars(copied).update(vars(self))
+        return copied
+
+    def __deepcopy__(self, _: object) -> "Proxy":
+        """A copy still belongs to the same run."""
+        return self.__copy__()
+
+    def belongs_to(self, invocation: Invocation) -> bool:
+        """Returns whether the calls are steps of an invocation."""
+        return self._invocation is invocation
+
     async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
         return await self.original.get_response(*arguments, **options)
 

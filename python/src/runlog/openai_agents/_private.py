@@ -70,6 +70,9 @@ tool_state = SDK.require(
 
 FAKE_RESPONSES_ID: str = SDK.require("agents.models.fake_id", "FAKE_RESPONSES_ID").FAKE_RESPONSES_ID
 
+PUBLIC_AGENT = "_agents_public_agent"
+"""From 0.23 on, a decision about a tool belongs to an agent object. A copy uses those of the agent in this member."""
+
 
 def agent_of_tool(tool: object) -> Any:
     """Returns the agent of a tool that `as_tool` has made, or None."""
@@ -132,11 +135,6 @@ def may_need_approval(mcp_server: object) -> bool:
 def set_last_agent(result: RunResult, agent: Agent[Any]) -> None:
     """Changes the `last_agent` of a result."""
     result._last_agent = agent
-
-
-def share_decisions(copied: Agent[Any], original: Agent[Any]) -> None:
-    """From 0.23 on, a decision about a tool belongs to an agent object. This makes a copy use those of its original."""
-    vars(copied)["_agents_public_agent"] = original
 
 
 def set_first_agent(result: RunResultBase, agent: Agent[Any]) -> None:

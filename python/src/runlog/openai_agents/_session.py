@@ -23,6 +23,13 @@ class DurableSession:
         """The SDK treats some classes of sessions differently."""
         return type(self._session)
 
+    def __copy__(self) -> "DurableSession":
+        return DurableSession(self._invocation, self._session)
+
+    def __deepcopy__(self, _: object) -> "DurableSession":
+        """A copy still belongs to the same run."""
+        return self.__copy__()
+
     def __getattr__(self, name: str) -> Any:
         method = getattr(self._session, name)
         if name not in _STEPS or self._invocation.caller.ended:

@@ -45,7 +45,7 @@ def durable_tool(invocation: Invocation, tool: FunctionTool) -> FunctionTool:
         return await _Call(invocation, tool, context, arguments).perform()
 
     durable = copy.copy(tool)
-    durable.on_invoke_tool = invoke
+    durable.on_invoke_tool = invocation.own(invoke)
     durable.needs_approval = _approval_rule(tool)
     durable.timeout_seconds = None  # the limit applies inside the step, so that a timeout is its recorded result
     durable.tool_input_guardrails = durable_guardrails(invocation, tool.tool_input_guardrails)
