@@ -2236,6 +2236,7 @@ paths:
                 required: [input]
                 properties:
                   input: {type: object, additionalProperties: true, nullable: true}
+                  unset: {description: "The value of runlog.unset in the metadata of that run or of its RUN_STARTED."}
         default: {$ref: "#/components/responses/Problem"}
   /v1/runs/{runId}/wait:
     parameters:
@@ -2344,7 +2345,7 @@ paths:
                       agent: {$ref: "#/components/schemas/Id"}
                       limit: {$ref: "#/components/schemas/Limit"}
                       timeoutMs: {type: integer, format: int64, minimum: 1, maximum: 34560000000, description: "Counts from the call, or for a deferred child from its caller's end. It includes the runs that resume the child."}
-                      metadata: {type: object, additionalProperties: true, description: "The metadata of the child. It cannot be used with defer."}
+                      metadata: {type: object, additionalProperties: true, description: "The metadata of the child. With defer it can only have runlog.unset, which goes into RUN_STARTED."}
                       defer:
                         type: object
                         description: >-
@@ -3049,6 +3050,7 @@ components:
         ended: {type: boolean}
         endedAt: {$ref: "#/components/schemas/Number"}
         value: {description: What the child's agent has returned.}
+        unset: {description: "The member unset of the child's last step record: the fields of a typed value that were not set."}
         error: {type: string, description: Why the call has no value.}
         code: {type: string, description: "step_timeout, question_expired, or the code of the child's RUN_ERROR."}
         cause: {type: object, additionalProperties: true, description: "The cause in the child's failure record, or else that failure without its stack."}

@@ -126,6 +126,8 @@ type Call struct {
 	// An ended call has either Value or Error.
 	Value json.RawMessage `json:"value,omitempty"`
 	Error string          `json:"error,omitempty"`
+	// Unset tells the caller's host which fields of Value were not set: see [UnsetOfResult].
+	Unset json.RawMessage `json:"unset,omitempty"`
 	// Code is [CodeStepTimeout], [CodeQuestionExpired], or the code of the child's RUN_ERROR.
 	Code string `json:"code,omitempty"`
 	// Cause is the exception that has ended the child's agent: see [CauseOfFailure]. It comes from a step record, so only the
@@ -155,6 +157,13 @@ func CauseOfFailure(raw []byte) json.RawMessage {
 
 // Returned returns the value in a step record with the result of an agent, or nil for any other event.
 func Returned(raw []byte) json.RawMessage { return recordMember(raw, "returned") }
+
+// UnsetKey is the member of a run's metadata in which a package describes the fields of a typed input that were not set. A
+// deferred child has it in the metadata of its RUN_STARTED. runlog does not read the description.
+const UnsetKey = "runlog.unset"
+
+// UnsetOfResult returns that description for the result of an agent from its last step record, or nil for any other event.
+func UnsetOfResult(raw []byte) json.RawMessage { return recordMember(raw, "unset") }
 
 // TakenEventName is the name of the CUSTOM event that brings the messages of a queued run into the run that takes them. Its
 // value is {"runId", "messages"}.

@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/tidwall/gjson"
 
@@ -36,25 +37,43 @@ func copyDeferred(ctx context.Context, reader ChildReader, retry *event.CreateRu
 	}
 }
 
-// ChildInput returns the input that a child has got from its caller, or nil.
-func ChildInput(ctx context.Context, reader ChildReader, child event.RunID) ([]byte, error) {
+// Start is what the RUN_STARTED of a child has from its caller. Each part can be nil.
+type Start struct {
+	Input []byte
+	// Unset is the value of [event.UnsetKey] for a deferred child. It is part of the event, so that a copy of the child keeps it.
+	Unset []byte
+}
+
+// ReadStart returns the Start of a run.
+func ReadStart(ctx context.Context, reader ChildReader, child event.RunID) (start Start, err error) {
 	page, err := reader.Records(ctx, child, 0, 1, 1)
-	if err != nil {
-		return nil, err
+	if err != nil || len(page.Records) == 0 {
+		return start, err
 	}
 	if given := gjson.GetBytes(page.Records[0].Raw, "input"); given.Exists() {
-		return []byte(given.Raw), nil
+		start.Input = []byte(given.Raw)
 	}
-	return nil, nil
+	if given := gjson.GetBytes(page.Records[0].Raw, "metadata."+gjson.Escape(event.UnsetKey)); given.Exists() {
+		start.Unset = []byte(given.Raw)
+	}
+	return start, nil
+}
+
+// Event builds the RUN_STARTED event of a child.
+func (s Start) Event(child *event.CreateRun) (*event.Event, error) {
+	if s.Unset == nil {
+		return Started(child, s.Input)
+	}
+	return startedWith(child, s.Input, slices.Concat([]byte(`{"`+event.UnsetKey+`":`), s.Unset, []byte("}")))
 }
 
 func addCopy(ctx context.Context, reader ChildReader, retry *event.CreateRun, child *event.Run) error {
-	input, err := ChildInput(ctx, reader, child.RunID)
+	start, err := ReadStart(ctx, reader, child.RunID)
 	if err != nil {
 		return err
 	}
 	thread := event.DeferredCopy(retry.Run, child.RunID).Thread(retry.Thread)
-	started, err := Started(&event.CreateRun{Run: event.RunID(thread), Thread: thread}, input)
+	started, err := start.Event(&event.CreateRun{Run: event.RunID(thread), Thread: thread})
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ const maxValuesBytes = 4 << 20
 // calling is one call in a request.
 type calling struct {
 	key     string
-	input   []byte
+	start   runs.Start
 	child   event.CreateRun
 	refused error // why there is no child
 }
@@ -123,13 +123,19 @@ func parseCalls(c *gin.Context, body []byte, caller *event.Run) ([]calling, erro
 }
 
 func parseCall(o *request.Object, caller *event.Run) calling {
-	c := calling{key: o.Required("key"), input: o.Raw("input", gjson.Result.IsObject, "an object"), child: childOf(caller)}
+	c := calling{key: o.Required("key"), child: childOf(caller)}
+	c.start.Input = o.Raw("input", gjson.Result.IsObject, "an object")
 	c.child.Agent, c.child.Limit, c.child.TimeoutMs, c.child.DeferOn = event.AgentName(o.ID("agent")), runs.LimitOf(o), runs.TimeoutOf(o), deferOf(o)
 	if window := caller.TakeoverMs; window != nil && *window > 0 && c.child.DeferOn == 0 {
 		c.child.TakeoverMs = window
 	}
 	if c.child.Metadata = o.Raw("metadata", gjson.Result.IsObject, "an object"); c.child.Metadata != nil && c.child.DeferOn != 0 {
-		o.Fail("metadata", "cannot be used with defer, because a retry copies a deferred child without it; use input")
+		given := gjson.ParseBytes(c.child.Metadata).Map()
+		if unset, ok := given[event.UnsetKey]; ok && len(given) == 1 {
+			c.start.Unset, c.child.Metadata = []byte(unset.Raw), nil
+		} else {
+			o.Fail("metadata", "cannot be used with defer, because a retry copies a deferred child without it; use input")
+		}
 	}
 	c.place(event.CallOf(c.key).Thread(caller.ThreadID))
 	if o.Only([]string{"key", "input", "agent", "limit", "timeoutMs", "metadata", "defer"}); o.Err != nil {
@@ -147,7 +153,7 @@ func childOf(caller *event.Run) event.CreateRun {
 func (c *calling) place(thread event.ThreadID) {
 	c.child.Run, c.child.Thread, c.child.Key = event.RunID(thread), thread, event.HashKey("call", string(thread))
 	if len(thread) <= event.MaxIDBytes {
-		c.child.Started, c.refused = runs.Started(&c.child, c.input)
+		c.child.Started, c.refused = c.start.Event(&c.child)
 		return
 	}
 	c.refused = fmt.Errorf("calls are nested too deeply, or the id of the first thread is too long: each call adds %d bytes to that id, and %d are allowed",
@@ -229,7 +235,7 @@ func (api *API) addState(ctx context.Context, c *event.Call, size *int) error {
 		c.RunID, c.Ended, c.Error = event.RunID(c.ThreadID), true, "the child was deleted, or never created"
 	case ended && *size < maxValuesBytes:
 		err = api.addOutcome(ctx, c)
-		*size += len(c.Value) + len(c.Error) + len(c.Cause)
+		*size += len(c.Value) + len(c.Unset) + len(c.Error) + len(c.Cause)
 	}
 	if errors.Is(err, event.ErrRunDeleted) { // the next request shows a child that was deleted just now
 		return nil
@@ -260,6 +266,7 @@ func (api *API) addOutcome(ctx context.Context, c *event.Call) error {
 	case run.Status != event.StatusCompleted:
 		c.Error = "the child was cancelled"
 	default:
+		c.Unset = event.UnsetOfResult(record)
 		if c.Value = event.Returned(record); c.Value == nil {
 			c.Value = run.Result
 		}

@@ -89,7 +89,7 @@ func (api *API) deferredBy(ctx context.Context, caller *event.Run, key string) (
 		return nil, err
 	}
 	c := &calling{key: key, child: childOf(caller)}
-	if c.input, err = runs.ChildInput(ctx, api.Runs, old.RunID); err != nil {
+	if c.start, err = runs.ReadStart(ctx, api.Runs, old.RunID); err != nil {
 		return nil, err
 	}
 	if c.child.Agent, c.child.TimeoutMs, c.child.DeferOn = old.Agent, old.TimeoutMs, old.DeferOn; old.Limit != nil {

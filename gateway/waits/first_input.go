@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/access"
 	"github.com/runlog/runlog/gateway/request"
+	"github.com/runlog/runlog/gateway/runs"
 )
 
 // getFirstInput is GET /v1/runs/{runId}/first-input. The input is null if its run is deleted.
@@ -27,22 +28,37 @@ func (api *API) getFirstInput(c *gin.Context) error {
 		return err
 	}
 	return api.answer(c, func(ctx context.Context) ([]byte, error) {
-		input, err := api.readableInput(ctx, first)
+		start, err := api.readableStart(ctx, first)
 		if errors.Is(err, event.ErrRunDeleted) || errors.Is(err, event.ErrRunNotFound) {
-			input, err = []byte("null"), nil
+			start, err = runs.Start{Input: []byte("null")}, nil
 		}
-		return slices.Concat([]byte(`{"input":`), input, []byte("}")), err
+		body := slices.Concat([]byte(`{"input":`), start.Input)
+		if start.Unset != nil {
+			body = slices.Concat(body, []byte(`,"unset":`), start.Unset)
+		}
+		return append(body, '}'), err
 	})
 }
 
-func (api *API) readableInput(ctx context.Context, id event.RunID) ([]byte, error) {
+// readableStart returns the input of a run, or {}, and the fields of it that were not set.
+func (api *API) readableStart(ctx context.Context, id event.RunID) (start runs.Start, err error) {
 	if id == "" {
-		return nil, event.ErrRunNotFound
+		return start, event.ErrRunNotFound
 	}
 	if err := access.Of(ctx).Run(ctx, event.MayRead, id); err != nil {
-		return nil, err
+		return start, err
 	}
-	return api.inputOf(ctx, id)
+	if start, err = runs.ReadStart(ctx, api.Runs, id); err != nil {
+		return start, err
+	}
+	if !gjson.ParseBytes(start.Input).IsObject() {
+		start.Input = []byte("{}")
+	}
+	run, err := api.Runs.Run(ctx, id)
+	if unset := gjson.GetBytes(run.Metadata, gjson.Escape(event.UnsetKey)); unset.Exists() {
+		start.Unset = []byte(unset.Raw)
+	}
+	return start, err
 }
 
 // inputOf returns the RunAgentInput of a run, or {}.

@@ -24,7 +24,7 @@ from ._cluster._history import read_history
 from ._cluster._levels import CHANGES, DAILY_WORK, ENDINGS, JOBS, LIFETIMES, Levels
 from ._cluster._lists import Filter, Metadata, period_of, query_of, read_rows
 from ._cluster._nodes import Nodes, logger, milliseconds, run_path, schedule_path, thread_path
-from ._cluster._reading import find_run, read_events, read_result
+from ._cluster._reading import find_run, read_completed, read_events, read_unset_of_result
 from ._cluster._tenant import Tenant
 from ._deprecated import deprecated
 from ._errors import RunlogError
@@ -47,11 +47,12 @@ from ._typed import (
     RunId,
     TypedAgent,
     agent_of_id,
+    input_members,
     name_of_agent,
     read_returned,
     typed_id,
-    written_input,
 )
+from ._values._unset import can_have_unset, restore_unset
 from ._warnings import warn_once
 
 if TYPE_CHECKING:
@@ -593,9 +594,11 @@ class Client:
         from `ask` or `retry` knows its TypedAgent already.
         """
         agent = agent_of_id(run_id) if agent is None else agent
-        return read_returned(
-            await read_result(self._nodes, self._tenant.in_cluster(run_id), name_of_agent(agent)), agent
-        )
+        run = await read_completed(self._nodes, self._tenant.in_cluster(run_id), name_of_agent(agent))
+        result = read_returned(run.get("result"), agent)
+        if isinstance(agent, TypedAgent) and can_have_unset(result):
+            restore_unset(result, await read_unset_of_result(self._nodes, run))
+        return result
 
     def follow(self, thread_id: str, *, after: str = "c0.0") -> AsyncIterator[tuple[str, dict[str, Any]]]:
         """Yields cursor and event of a thread, one run after the other, for ever.
@@ -959,8 +962,8 @@ def _run_members(
     metadata: dict[str, Any] | None,
 ) -> dict[str, Any]:
     """Returns the members that a new run and a schedule have in common."""
-    members = {"input": written_input(input, agent), "agent": name_of_agent(agent), "limit": checked_limit(limit)}
-    return members | {"priority": checked_priority(priority), "timeoutMs": timeout_ms(timeout), "metadata": metadata}
+    members = input_members(input, agent, metadata) | {"limit": checked_limit(limit)}
+    return members | {"priority": checked_priority(priority), "timeoutMs": timeout_ms(timeout)}
 
 
 def _checked_headers(headers: Mapping[str, str] | None, of_access: Iterable[str]) -> Mapping[str, str] | None:

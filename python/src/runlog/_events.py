@@ -8,6 +8,8 @@ Json = dict[str, Any]
 WITHDRAWN = {"runlog.withdrawn": True}
 """The metadata of an END event that removes its message or call from the transcript."""
 
+UNSET = "runlog.unset"
+"""In the metadata of a run or of RUN_FINISHED: the fields of its typed input or result that were not set."""
 NEEDS = "runlog.needs"
 """The member of a question's metadata with the permission that an answer needs."""
 

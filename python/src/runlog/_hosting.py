@@ -16,7 +16,7 @@ from ._cluster._nodes import Nodes, run_path
 from ._cluster._reading import find_run, read_first_input
 from ._cluster._tenant import Tenant
 from ._errors import RUN_TIMEOUT, RunlogError, original_of
-from ._events import CANCELLED, EXPECTS, NEEDS, Json, result_event, step_record
+from ._events import CANCELLED, EXPECTS, NEEDS, UNSET, Json, result_event, step_record, with_metadata
 from ._holding._leases import Hold, Leases
 from ._holding._writer import REJECTIONS, Writer
 from ._records._ending import error_event, finished_event, usage_member
@@ -30,7 +30,7 @@ from ._runtime._threads import watch_threads
 from ._steps._execution import Execution
 from ._steps._skips import Skips
 from ._steps._waits import Waits
-from ._typed import written_result
+from ._typed import unset_of_result, written_result
 
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
 _LOOK_TIME = 0.5  # between two looks at a stopped run whose code has not returned
@@ -185,8 +185,8 @@ class Hosting:
             hold.created_by = (await find_run(self._nodes, hold.first_run_id) or {}).get("createdBy")
         if hold.metadata is None:
             hold.metadata = (await find_run(self._nodes, hold.run_id) or {}).get("metadata") or {}
-        if journal.has_answers:
-            journal.first_input = await read_first_input(self._nodes, hold.run_id)
+        if journal.has_answers or hold.run.get("callerStatus"):  # a deferred child has no metadata
+            journal.first_input, journal.first_unset = await read_first_input(self._nodes, hold.run_id)
         execution = Execution(self._nodes, self._host.levels, hold, self._writer, journal, await self._branch())
         execution.result_is_stored |= self._host.shows_result
         execution.verdict.on_divergence = self._stop_diverged
@@ -215,11 +215,14 @@ class Hosting:
             await self._host.levels.require(DAILY_WORK, "who may answer a question", patience=hold.patience)
         is_stored = execution.result_is_stored and not interrupts
         returned = written_result(execution.for_caller(result), execution.declared) if is_stored else None
-        records = []
+        unset = unset_of_result(execution.for_caller(result), execution.declared) if returned is not None else []
+        for_caller: Json = {"unset": unset} if unset else {}
         if returned is not None and self._host.shows_result:  # a caller gets this, too
+            event = with_metadata(event, event.get("metadata", {}) | {UNSET: unset} if unset else None)
             event["result"] = returned
         elif returned is not None:
-            records.append(step_record({"returned": returned}))
+            for_caller["returned"] = returned
+        records = [step_record(for_caller)] if for_caller else []
         status = "waiting" if interrupts else "completed"
         await self._await_functions_before(status)
         hold.check()

@@ -16,7 +16,7 @@ from ._cluster._nodes import logger
 from ._cluster._tenant import Tenant
 from ._decisions import read_interrupts
 from ._errors import RunlogError
-from ._events import Json, expects_metadata, needs_metadata, with_metadata, without_none
+from ._events import UNSET, Json, expects_metadata, needs_metadata, with_metadata, without_none
 from ._options import with_checked_methods
 from ._retry import Backoff, Retry
 from ._runtime._calling import in_loop
@@ -30,7 +30,18 @@ from ._steps._spent import spent_so_far
 from ._steps._task import Task
 from ._steps._wait_tasks import CallTask, SleepTask, take_inbox
 from ._times import end_of, iso_text, seconds_left, timeout_ms, timeout_of
-from ._typed import AnyAgent, Input, Result, TypedAgent, name_of_agent, read_input, read_returned, written_input
+from ._typed import (
+    AnyAgent,
+    Input,
+    Result,
+    TypedAgent,
+    input_members,
+    read_input,
+    read_returned,
+    restore_input,
+    without_unset,
+)
+from ._values._unset import restore_unset
 
 T = TypeVar("T")
 
@@ -106,7 +117,7 @@ class Run(Generic[RunInput]):
         self._execution, self._tenant = execution, tenant or Tenant()
         hold, in_program = execution.hold, self._tenant.in_program
         self.run_id, self.thread_id, self.epoch = in_program(hold.run_id), in_program(hold.thread_id), hold.epoch
-        self.agent, self.metadata = hold.run.get("agent") or None, hold.metadata or {}
+        self.agent, self.metadata = hold.run.get("agent") or None, without_unset(hold.metadata or {})
         self.taken_over = hold.lease_number > 1 + execution.journal.releases_to_wait
         self._input: Json = (execution.journal.started or {}).get("input") or {}
         self.messages = [*execution.branch["messages"]]  # the agent can trim its list
@@ -124,15 +135,17 @@ class Run(Generic[RunInput]):
         """
         declared, journal = self._execution.declared, self._execution.journal
         if not declared or not journal.has_answers:
-            return cast(RunInput, read_input(self._input, declared))
+            return self._with_own_unset(read_input(self._input, declared))
         if journal.first_input is None:
             logger.warning("the input of run %s has only the members of the answer: %s", self.run_id, _WHY_UNKNOWN)
             try:
-                return cast(RunInput, read_input(self._input, declared))
+                return self._with_own_unset(read_input(self._input, declared))
             except TypeError as error:
                 raise TypeError(f"the input has only the members of the answer: {_WHY_UNKNOWN}. So {error}") from error
         inherited = {name: part for name, part in journal.first_input.items() if name != "messages"}
-        return cast(RunInput, read_input(copy.deepcopy(inherited) | self._input, declared))
+        value = read_input(copy.deepcopy(inherited) | self._input, declared)
+        restore_input(value, journal.first_input, journal.first_unset, without={*self._input, "messages"})
+        return self._with_own_unset(value)
 
     @functools.cached_property
     def first_input(self) -> RunInput:
@@ -144,7 +157,10 @@ class Run(Generic[RunInput]):
         journal = self._execution.journal
         if (first := journal.first_input if journal.has_answers else self._input) is None:
             raise RunlogError("no_first_input", _WHY_UNKNOWN)
-        return cast(RunInput, read_input(first, self._execution.declared))
+        value = read_input(first, self._execution.declared)
+        if not journal.has_answers:
+            return self._with_own_unset(value)
+        return cast(RunInput, restore_input(value, first, journal.first_unset))
 
     async def history(self) -> History:
         """Returns `messages`, and the questions of the earlier runs of this branch with their answers.
@@ -289,9 +305,10 @@ class Run(Generic[RunInput]):
         StepFailed with the child's `run_id` and `cause`. After `timeout`, the child is stopped, and that error has the
         code `step_timeout`.
         """
-        members = _child(input, agent, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout), metadata=metadata)
-        returned = await self._on_host(self._wait(CallTask, name, members))
-        return read_returned(returned, agent)
+        members = _child(input, agent, metadata, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout))
+        returned, unset = await self._on_host(self._wait(CallTask, name, members))
+        restore_unset(result := read_returned(returned, agent), unset)
+        return result
 
     @overload
     async def defer(
@@ -329,7 +346,8 @@ class Run(Generic[RunInput]):
         """
         if on is not None and (isinstance(on, str) or not on or any(one not in get_args(EndStatus) for one in on)):
             raise ValueError(f"on must be a list with some of the statuses {get_args(EndStatus)}, not {on!r}")
-        members = _child(input, agent, limit=checked_limit(limit), defer={} if on is None else {"on": sorted({*on})})
+        ends = {} if on is None else {"on": sorted({*on})}
+        members = _child(input, agent, None, limit=checked_limit(limit), defer=ends)
         await self._on_host(self._wait(CallTask, name, members))
 
     async def changed(self, name: str) -> bool:
@@ -381,6 +399,12 @@ class Run(Generic[RunInput]):
         question = with_metadata({"id": id, "reason": reason, **details}, terms)
         context_of_caller().run(self._execution.note, {"interrupt": question})
 
+    def _with_own_unset(self, value: Any) -> RunInput:
+        journal = self._execution.journal
+        of_deferred_child = None if journal.has_answers else journal.first_unset
+        unset = (self._execution.hold.metadata or {}).get(UNSET, of_deferred_child)
+        return cast(RunInput, restore_input(value, self._input, unset))
+
     def _options(
         self, repeat: bool, call_id: str | None, retry: Retry | None, timeout: float | timedelta | None
     ) -> Options:
@@ -416,18 +440,18 @@ def declared(fn: "Agent", agent: AnyAgent | None) -> "Agent":
     async def with_input(run: Run[Any]) -> Any:
         run._execution.declared = agent
         if not run._execution.journal.has_answers:  # the first input can be gone, and the agent may not need it
-            run.input = read_input(run._input, agent)
+            run.input = run._with_own_unset(read_input(run._input, agent))
         return await fn(run)
 
     return with_input
 
 
-def _child(input: Any, agent: AnyAgent | None, **more: object) -> Json:
+def _child(input: Any, agent: AnyAgent | None, metadata: Json | None, **more: object) -> Json:
     """Returns the members that create a child."""
-    input, agent = written_input(input, agent), name_of_agent(agent)
-    if not isinstance(input, dict):
+    members = input_members(input, agent, metadata)
+    if not isinstance(members["input"], dict):
         raise TypeError(f"the input of a child must be a dict, not {type(input).__name__}")
-    return without_none({"input": input, "agent": agent, **more})
+    return without_none(members | more)
 
 
 Agent = Callable[[Run[Any]], Awaitable[Any]]

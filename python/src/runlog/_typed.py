@@ -1,16 +1,24 @@
 """Agents whose input and result have types."""
 
+import hashlib
+import json
 import sys
+from collections.abc import Collection
 from typing import Any, Generic, TypeVar, overload
 
-from ._events import Json
+from ._events import UNSET, Json, to_bytes
 from ._values._annotations import Mismatch, from_json
 from ._values._arrival import check_arrival
 from ._values._places import with_place
 from ._values._shapes import to_json
+from ._values._unset import describe_unset, restore_unset
+from ._warnings import warn_once
 
 Input = TypeVar("Input")
 Result = TypeVar("Result")
+
+_MAX_METADATA_BYTES = 64 << 10
+ALL_SET = "all fields of the input of %s arrive as set, because %s"
 
 
 class TypedAgent(Generic[Input, Result]):
@@ -21,6 +29,8 @@ class TypedAgent(Generic[Input, Result]):
 
     A value that would not arrive equal, such as a SecretStr, raises TypeError as an input. As a result, it fails
     the run.
+
+    A pydantic model keeps its `model_fields_set`. The JSON also has the fields that were not set, with their defaults.
 
     If the result is a union, annotate the variable: `find: TypedAgent[Query, Page | None] = TypedAgent(...)`.
     """
@@ -91,6 +101,40 @@ def written_input(input: Any, agent: AnyAgent | None) -> Any:
     return data
 
 
+def input_members(input: Any, agent: AnyAgent | None, metadata: Json | None) -> Json:
+    """Returns the `input`, `agent` and `metadata` of a new run. The metadata also says which fields were not set."""
+    data = written_input(input, agent)
+    if isinstance(agent, TypedAgent) and isinstance(metadata, dict | None):
+        metadata = metadata and without_unset(metadata)
+        if fields := describe_unset(input):
+            with_unset = (metadata or {}) | {UNSET: {"input": _digest_of(data), "fields": fields}}
+            if len(to_bytes(with_unset)) <= _MAX_METADATA_BYTES:
+                metadata = with_unset
+            else:
+                warn_once(ALL_SET, agent.name, "the run's metadata has no room for the others")
+    return {"input": data, "agent": name_of_agent(agent), "metadata": metadata}
+
+
+def without_unset(metadata: Json) -> Json:
+    """Returns the metadata that the program has given to a run."""
+    return {name: value for name, value in metadata.items() if name != UNSET}
+
+
+def restore_input(value: Any, data: Json, unset: Any, *, without: Collection[str] = ()) -> Any:
+    """Applies what `input_members` has stored for `data`, and returns the value.
+
+    A host can pass its metadata on to a run with another input. There it does not count.
+    """
+    if isinstance(unset, dict) and unset.get("input") == _digest_of(data):
+        restore_unset(value, unset.get("fields"), without=without)
+    return value
+
+
+def unset_of_result(result: Any, agent: AnyAgent | None) -> list[Json]:
+    """Returns the description of the fields that were not set."""
+    return describe_unset(result) if isinstance(agent, TypedAgent) else []
+
+
 def written_result(result: Any, agent: AnyAgent | None) -> Any:
     """Returns the JSON of a result. It refuses one that would arrive as another value."""
     place = f"the result of {agent.name}" if isinstance(agent, TypedAgent) else "the result"
@@ -116,6 +160,11 @@ def read_input(data: Json, agent: AnyAgent | None) -> Any:
 def read_returned(data: Any, agent: AnyAgent | None) -> Any:
     """Returns a result with its declared type."""
     return from_json(data, agent._result, f"the result of {agent.name}") if isinstance(agent, TypedAgent) else data
+
+
+def _digest_of(data: Json) -> str:
+    own = {name: part for name, part in data.items() if name not in ("messages", "resume")}  # the cluster adapts these
+    return hashlib.sha256(json.dumps(own, sort_keys=True).encode()).hexdigest()[:16]
 
 
 def _written(value: Any, place: str) -> Any:

@@ -22,6 +22,8 @@ IDLE_RUNS = 15
 """The level that lists threads without children."""
 CANCEL_CAUSES = 16
 """The level with the option `retry_kept`."""
+UNSET_FIELDS = 16
+"""The level at which a deferred child learns which fields of its input were not set."""
 
 _UPGRADE_TIME = 3.0  # a new cluster needs a moment to learn the versions of its nodes
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .._errors import RunlogError
-from .._events import Json, object_in
+from .._events import UNSET, Json, object_in
 from ._nodes import POLL_TIME, Nodes, run_path, thread_path
 
 _AFTER_NOTHING = 0.2  # an old node does not wait for the end of a run
@@ -51,8 +51,8 @@ async def read_other_events(nodes: Nodes, run_id: str) -> tuple[list[Json], int]
             return found, offset
 
 
-async def read_result(nodes: Nodes, run_id: str, agent: str | None) -> Any:
-    """Waits for the end of a run, and returns the `result` of its RUN_FINISHED."""
+async def read_completed(nodes: Nodes, run_id: str, agent: str | None) -> Json:
+    """Waits for the end of a run, and returns the run if it has completed."""
     while True:
         began = time.monotonic()
         run = await nodes.read(run_path(run_id), patience=math.inf, wait=POLL_TIME)
@@ -63,7 +63,13 @@ async def read_result(nodes: Nodes, run_id: str, agent: str | None) -> Any:
         await asyncio.sleep(began + _AFTER_NOTHING - time.monotonic())
     if run["status"] != "completed":
         raise RunlogError("not_completed", f"run {run_id} has ended with the status {run['status']}", run)
-    return run.get("result")
+    return run
+
+
+async def read_unset_of_result(nodes: Nodes, run: Json) -> Any:
+    """Returns what the RUN_FINISHED of a run says about the fields of its result that were not set."""
+    page = await nodes.read(run_path(run["runId"], "/events"), from_=run["terminalOffset"], limit=1)
+    return object_in(page["events"][0]["event"], "metadata").get(UNSET)
 
 
 async def read_input(nodes: Nodes, run_id: str) -> Any:
@@ -72,14 +78,15 @@ async def read_input(nodes: Nodes, run_id: str) -> Any:
     return page["events"][0]["event"].get("input")
 
 
-async def read_first_input(nodes: Nodes, run_id: str) -> Json | None:
-    """Returns the input of the run that began the work of a run, if the cluster gives it."""
+async def read_first_input(nodes: Nodes, run_id: str) -> tuple[Json | None, Any]:
+    """Returns the input of the run that began the work of a run and its unset fields, if the cluster gives them."""
     try:
-        return (await nodes.send("GET", run_path(run_id, "/first-input"))).get("input")
+        first = await nodes.send("GET", run_path(run_id, "/first-input"))
     except RunlogError as error:
         if error.code in ("not_found", "forbidden"):
-            return None
+            return None, None
         raise
+    return first.get("input"), first.get("unset")
 
 
 @dataclass

@@ -22,7 +22,9 @@ class Journal:
     """The state of a run at the moment when this host got it."""
 
     first_input: Json | None = None
-    """Of a run that answers a question: the input with which its work began, if that is known."""
+    """Of a run that answers a question, or of a deferred child: the input with which its work began, if known."""
+    first_unset: object = None
+    """The fields of `first_input` that were not set."""
     started: Json | None = None
     """The RUN_STARTED event."""
     scopes: defaultdict[str, list[Timed]] = field(default_factory=lambda: defaultdict(list))

@@ -2,17 +2,20 @@
 
 import asyncio
 import json
+import math
 from abc import abstractmethod
 from collections.abc import Callable
 from typing import Any
 
-from .._cluster._levels import ENDINGS, JOBS
+from .._cluster._levels import ENDINGS, JOBS, UNSET_FIELDS
 from .._errors import RunlogError, describe
-from .._events import Json, step_record, to_text
+from .._events import UNSET, Json, step_record, to_text, without_none
 from .._records._causes import cause_of
 from .._runtime._agent_tasks import cancel_again
 from .._runtime._races import race_of_caller
 from .._step import key_of
+from .._typed import ALL_SET
+from .._warnings import warn_once
 from ._execution import Execution
 from ._inboxes import Listener
 from ._task import Task
@@ -70,7 +73,7 @@ class SleepTask(_WaitTask):
 
 
 class CallTask(_WaitTask):
-    """Creates a child run, and ends with what its agent returns. For a deferred child, it ends at once."""
+    """Creates a child run. It ends with the result and its unset fields, or at once for a deferred child."""
 
     def __init__(self, execution: Execution, escaped: str, members: Json) -> None:
         self._call = json.loads(to_text(members))  # a copy, because the caller may change the input later
@@ -79,6 +82,10 @@ class CallTask(_WaitTask):
     async def _wait(self) -> Json:
         execution = self.execution
         call = {"key": key_of(execution.origin_of(self.name)), **self._call}
+        needed = UNSET_FIELDS if "defer" in call else JOBS
+        if [*call.get("metadata", ())] == [UNSET] and not await execution.levels.has(needed, math.inf):
+            warn_once(ALL_SET, call.get("agent"), f"the cluster is below level {needed}")
+            del call["metadata"]
         if "defer" in call:
             await execution.requests.require(ENDINGS, "a deferred child")
             [state] = await execution.requests.create_children([call])
@@ -92,9 +99,12 @@ class CallTask(_WaitTask):
 
     async def _store_outcome(self, state: Json) -> Json:
         if state.get("error") is None:
-            return await self._store(value=state.get("value"))
+            return await self._store(value=state.get("value"), **without_none({"unset": state.get("unset")}))
         details = {name: state[name] for name in ("cause", "code", "runId") if state.get(name)}
         return await self._store(error=state["error"], **details)
+
+    def _result_of(self, record: Json, raised: Exception | None = None) -> Any:
+        return super()._result_of(record, raised), record.get("unset")
 
 
 class _InboxTask(_WaitTask):

@@ -11,7 +11,7 @@ from typing import Any, Literal, get_args
 from .._run import Agent
 from .._summary import Summarize
 from .._times import seconds_of
-from .._typed import AnyAgent, written_input
+from .._typed import AnyAgent, input_members
 from ._bench import Bench, Ending
 from ._difference import difference_of
 from ._effects import Effect
@@ -82,9 +82,10 @@ async def crash_test(
         raise ValueError(f"status must be one of {', '.join(get_args(_Status))}, not {status!r}")
     if type(concurrency) is not int or concurrency < 1:
         raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
-    if not isinstance(input := written_input({} if input is None else input, agent), dict):
+    members = input_members({} if input is None else input, agent, metadata)
+    if not isinstance(input := members["input"], dict):
         raise TypeError(f"input must be a dict, not {type(input).__name__}. For a typed input, pass the TypedAgent")
-    subject = Subject(create, agent, input, metadata, answer, agents or {}, summarize)
+    subject = Subject(create, agent, input, members["metadata"], answer, agents or {}, summarize)
     seconds = seconds_of(timeout, "timeout")
     async with TestCluster() as cluster:
         bench = Bench(cluster, await jump(cluster.url, 0), seconds)

@@ -1,0 +1,110 @@
+"""Which fields of the pydantic models in a value were not set. The value's JSON has their defaults.
+
+The description is a list of entries, and its last one is that of the whole value. An entry has the `unset` fields of a
+model. It names other entries by their indexes: in `members` by name, in `items` by position, or in `each` for all
+items. So equal parts share an entry.
+"""
+
+import dataclasses
+from collections import deque
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from .._events import Json, as_text, object_in, to_text
+from ._scalars import is_model
+from ._shapes import to_json
+
+_SEQUENCES = (list, tuple, deque)
+
+
+def describe_unset(value: Any) -> list[Json]:
+    """Returns the description of a value. It is empty if all fields were set."""
+    entries: list[Json] = []
+    indexes: dict[str, int] = {}
+
+    def add(part: Any) -> int | None:
+        if part is None or isinstance(part, str | int | float):
+            return None
+        entry: Json = {}
+        if is_model(type(part)) and (unset := sorted(_optional_fields(part) - part.model_fields_set)):
+            entry["unset"] = unset
+        if members := {name: at for name, one in _members_of(part).items() if (at := add(one)) is not None}:
+            entry["members"] = members
+        if (distinct := set(items := [*map(add, _items_of(part))])) - {None}:
+            entry |= {"each": items[0]} if len(distinct) == 1 else {"items": items}
+        if not entry:
+            return None
+        if (text := to_text(entry)) not in indexes:
+            indexes[text] = len(entries)
+            entries.append(entry)
+        return indexes[text]
+
+    add(value)
+    return entries
+
+
+def restore_unset(value: Any, entries: Any, *, without: Collection[str] = ()) -> None:
+    """Marks fields as not set. It changes no value, and ignores what does not fit, because anybody can be the writer.
+
+    `without` has the names in the value's JSON to which the description does not apply.
+    """
+
+    def restore(part: Any, at: Any, skipped: Collection[str] = ()) -> None:
+        if type(at) is not int or not 0 <= at < len(entries) or not isinstance(entry := entries[at], dict):
+            return
+        described, members = object_in(entry, "members"), _members_of(part)
+        names = {name: _names_of(part, name) for name in members}
+        applying = [name for name in members if not any(one in skipped for one in names[name])]
+        if is_model(type(part)) and isinstance(unset := entry.get("unset"), list):
+            part.model_fields_set.difference_update(_optional_fields(part).intersection(applying, map(str, unset)))
+        for name in applying:
+            restore(members[name], next((described[one] for one in names[name] if one in described), None))
+        items = _items_of(part)
+        places = entry["items"] if isinstance(entry.get("items"), list) else [entry.get("each")] * len(items)
+        for item, place in zip(items, places, strict=False):
+            restore(item, place)
+
+    if isinstance(entries, list):
+        restore(value, len(entries) - 1, without)
+
+
+def can_have_unset(value: Any) -> bool:
+    """Returns whether a value has a model with an optional field."""
+    if is_model(type(value)) and _optional_fields(value):
+        return True
+    return any(map(can_have_unset, (*_members_of(value).values(), *_items_of(value))))
+
+
+def _optional_fields(model: Any) -> set[str]:
+    return {name for name, field in type(model).model_fields.items() if not field.is_required() and not field.exclude}
+
+
+def _members_of(value: Any) -> Json:
+    cls = type(value)
+    if is_model(cls):  # an excluded field can lead back to its owner
+        fields = {name: vars(value).get(name) for name, field in cls.model_fields.items() if not field.exclude}
+        return fields | (value.model_extra or {})
+    if dataclasses.is_dataclass(cls):
+        return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(cls)}
+    if isinstance(value, Mapping):
+        return {key if type(key) is str else as_text(_json_of(key)): part for key, part in value.items()}
+    return {}
+
+
+def _items_of(value: Any) -> list[Any]:
+    if isinstance(value, set | frozenset):
+        return sorted(value, key=lambda item: to_text(_json_of(item)))
+    return [*value] if isinstance(value, _SEQUENCES) else []
+
+
+def _json_of(value: Any) -> Any:
+    try:
+        return to_json(value)
+    except (TypeError, ValueError):  # only the model around it knows how to write it, as with a URL
+        return str(value)
+
+
+def _names_of(owner: Any, name: str) -> list[str]:
+    """The writer can have had a dict with the aliases in place of the model."""
+    field = type(owner).model_fields.get(name) if is_model(type(owner)) else None
+    return [name, *filter(None, (field.alias, field.serialization_alias))] if field else [name]
