@@ -100,6 +100,8 @@ class _HandlerOptions(_HostOptions, total=False):
 class Client:
     """A client of a cluster. Use it with `async with`. At the end it releases its runs.
 
+    A later `async with` opens it again, also in another event loop.
+
     Threads with their own event loops can share it, but `record`, `serve` and `drain` must all use the same loop.
 
     Requests move to another node after a failure. Reads see all acknowledged writes. Times are in seconds.
@@ -148,6 +150,7 @@ class Client:
         self._max_takeovers = max_takeovers
 
     async def __aenter__(self) -> "Client":
+        self._first_session = self._first_session.reopened()
         return self
 
     async def __aexit__(self, *_: object) -> None:

@@ -56,7 +56,7 @@ class Session:
         self._pid = os.getpid()
         self._in_forks: dict[int, Session] = {}
         self._invocations: dict[Session, asyncio.AbstractEventLoop] = {}
-        self._is_stopped = False
+        self._is_stopped = self._is_closed = False
 
     def __reduce__(self) -> tuple[type["Session"], tuple[Settings]]:
         """Gives a pickled client, such as the argument of a multiprocessing worker, a new session."""
@@ -82,6 +82,15 @@ class Session:
             return self
         return self._in_forks.get(pid) or self._in_forks.setdefault(pid, Session(self.settings.for_copy()))
 
+    def reopened(self) -> "Session":
+        """Returns the session to keep in place of this one. If that of this process is closed, a new one follows it."""
+        if not (own := self.in_this_process())._is_closed:
+            return self
+        if own is self:
+            return Session(self.settings)
+        self._in_forks[os.getpid()] = Session(own.settings)
+        return self
+
     @asynccontextmanager
     async def invocation(self) -> AsyncIterator["Session"]:
         """Yields a session for the caller's event loop, whose drain affects no other one. Nothing of it stays open."""
@@ -104,6 +113,7 @@ class Session:
 
     async def close(self) -> None:
         """Releases all runs, and closes the connections."""
+        self._is_closed = True
         try:
             await self.stop(Leases.close)
         finally:

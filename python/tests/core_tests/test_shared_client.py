@@ -3,12 +3,14 @@
 import asyncio
 import ssl
 import threading
+import uuid
 from contextlib import suppress
 from typing import Any
 
 import pytest
 
 import runlog
+from cluster import Cluster
 from runlog._cluster._connections import Connections
 from runlog._cluster._http import Request
 from runlog._cluster._turns import Turns
@@ -68,3 +70,25 @@ async def test_a_cancelled_caller_passes_its_turn_on() -> None:
         tasks[0].cancel()
     await asyncio.wait(tasks)
     assert (order, turns._queues) == ([1, 3], {})
+
+
+def test_a_closed_client_opens_again_in_another_event_loop(cluster: Cluster) -> None:
+    log, name = runlog.Client(cluster.urls, holder=f"host-{uuid.uuid4()}"), f"echo-{uuid.uuid4()}"
+
+    async def echo(run: runlog.Run) -> int:
+        return await run.step("echo", lambda _: run.input["number"])
+
+    async def lifespan(number: int) -> int:
+        async with log:
+            host = asyncio.create_task(log.serve(echo, agent=name, result=True))
+            result = await log.result(await log.ask({"number": number}, agent=name))
+            await log.drain()
+            await host
+        with pytest.raises(runlog.RunlogError, match="closed"):
+            await log.ask({})
+        return result
+
+    async def twice() -> list[int]:
+        return [await lifespan(3), await lifespan(4)]
+
+    assert [asyncio.run(lifespan(1)), asyncio.run(lifespan(2)), *asyncio.run(twice())] == [1, 2, 3, 4]
