@@ -11,6 +11,8 @@ import (
 const (
 	// slowReplay is the longest replay of which a host does not warn.
 	slowReplay = time.Second
+	// manySteps is the number of steps from which a new run would help.
+	manySteps = 100
 	// smallRun is a number of events for which a slow read says nothing about the run.
 	smallRun = 1000
 	// maxSlowRuns is the number of runs after which the process forgets its warnings.
@@ -29,14 +31,15 @@ var slowRuns struct {
 }
 
 // timeReplay returns the function that says that this host has caught up with the earlier ones. That function warns of a slow
-// replay, once for each run. The host has begun to read the run at began.
+// replay of many steps, once for each run. The host has begun to read the run at began.
 func (x *execution) timeReplay(began time.Time) (caughtUp func()) {
 	run := x.handle.Run()
 	if run.Tail <= smallRun {
 		began = time.Now()
 	}
 	return func() {
-		if took := time.Since(began); took > slowReplay && x.probe == nil && (slowRun{x.logger, run.RunID}).isNew() {
+		took := time.Since(began)
+		if took > slowReplay && x.journal.replayed >= manySteps && x.probe == nil && (slowRun{x.logger, run.RunID}).isNew() {
 			x.logger.Warn("runlog: the replay of a run is slow, and each wake repeats it. "+
 				`Continue in a new run (see "Agents that never end" in queues.md), and put slow code into steps`,
 				"run", run.RunID, "steps", x.journal.replayed, "took", took.Round(100*time.Millisecond))

@@ -56,20 +56,27 @@ func TestHostWarnsOnceOfASlowReplay(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.create("slow", client.NewRun{})
 		s.create("quick", client.NewRun{})
+		s.create("short", client.NewRun{})
 		var log strings.Builder // the handler has a mutex
 		ctx, stop := context.WithCancel(s.Context())
 		v := server{stop, make(chan error, 1)}
 		go func() {
 			v.served <- steps.Host{Logger: slog.New(slog.NewTextHandler(&log, nil))}.Serve(ctx, s.client, func(ctx context.Context, run event.Run) error {
-				if run.RunID == "slow" {
+				if run.RunID != "quick" {
 					time.Sleep(2 * time.Second)
+				}
+				for i := 0; i < 99 && run.RunID != "short"; i++ {
+					if err := steps.Sleep(ctx, "work", 0); err != nil {
+						return err
+					}
 				}
 				return errors.Join(steps.Sleep(ctx, "rest", 7*time.Second), steps.Sleep(ctx, "rest", 7*time.Second))
 			})
 		}()
 		s.wantStatus("slow", event.StatusCompleted)
+		s.wantStatus("short", event.StatusCompleted)
 		s.close(v)
-		if text := log.String(); strings.Count(text, "Continue in a new run") != 1 || !strings.Contains(text, "run=slow steps=1 took=2s") {
+		if text := log.String(); strings.Count(text, "Continue in a new run") != 1 || !strings.Contains(text, "run=slow steps=100 took=2s") {
 			s.Errorf("the host has logged\n%s", text)
 		}
 	})

@@ -81,16 +81,19 @@ describe("a long run", { concurrency: true }, () => {
     const log = clientOf(t), threadId = crypto.randomUUID(), { runId } = await log.ask({}, { threadId });
     void log.serve(async (run) => {
       if (run.takenOver) await sleep(1010);
+      await Promise.all(Array.from({ length: 99 }, () => run.step("work", () => null)));
       await run.inbox("mail", { waitMs: Infinity });
     }, { prefix: threadId });
     await until("the release", async () => (await log.run(runId))?.wait?.for === "message");
     await log.ask({}, { threadId, onBusy: "enqueue" });
     await log.result(runId);
-    checkReplay(runId, 1, 5000);
-    checkReplay("quick", 1, 999);
-    const warnings = warn.mock.calls.map(({ arguments: [text] }) => String(text)).filter((text) => text.includes(runId) || text.includes("quick"));
+    checkReplay(runId, 100, 5000);
+    checkReplay("quick", 100, 999);
+    checkReplay("short", 99, 5000);
+    const texts = warn.mock.calls.map(({ arguments: [text] }) => String(text));
+    const warnings = texts.filter((text) => / run (quick|short) /.test(text) || text.includes(runId));
     assert.equal(warnings.length, 1);
-    assert.match(warnings[0], /took [\d.]+ s for 1 steps.*Continue in a new run/);
+    assert.match(warnings[0], /took [\d.]+ s for 100 steps.*Continue in a new run/);
   });
 
   it("continues in a new run as the manual says, and loses no message, also if its host stops at the handover", async (t) => {

@@ -47,12 +47,14 @@ async def test_a_caller_stays_after_a_large_replay(stage: Stage, steps: int, idl
     assert (await stage.log.run(run_id))["epoch"] == 2
 
 
-async def test_a_host_warns_once_of_a_slow_replay(
-    stage: Stage, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+@pytest.mark.parametrize(("steps", "warnings"), [(100, 1), (5, 0)])
+async def test_a_host_warns_once_of_the_slow_replay_of_many_steps(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, steps: int, warnings: int
 ) -> None:
     monkeypatch.setattr("runlog._runtime._mistakes._SLOW_REPLAY", 0.0)
 
     async def agent(run: runlog.Run) -> None:
+        await asyncio.gather(*(run.sleep("work", 0) for _ in range(steps)))
         for _ in range(2):
             await run.inbox("mail", wait=DAY)
 
@@ -66,8 +68,8 @@ async def test_a_host_warns_once_of_a_slow_replay(
             await until(lambda epoch=epoch: is_released(epoch))
             await stage.ask(on_busy="enqueue")
         assert await stage.status(run_id) == "completed"
-    [warning] = [text for text in caplog.messages if f"replay of run {run_id}" in text]
-    assert "Continue in a new run" in warning
+    found = [text for text in caplog.messages if f"replay of run {run_id}" in text]
+    assert ["Continue in a new run" in text for text in found] == [True] * warnings
 
 
 @pytest.mark.parametrize("turns", [0, 1, 10])

@@ -35,11 +35,11 @@ class Host:
         self._code, self._process = code, subprocess.Popen(command, env=env, stderr=subprocess.PIPE, text=True)
 
     def kill(self) -> None:
-        """The example must have printed no warning, except that a busy machine has slowed its replay down."""
+        """The example must have printed no warning."""
         if process := self._process:
             self._process = None
             process.kill()
-            assert re.sub(r"the replay of run \w+ took .*\n", "", process.communicate()[1]) == ""
+            assert process.communicate()[1] == ""
 
     async def replace_in_second_reply(self, run_id: str) -> None:
         """Also ends the lease, so that the test need not wait for it."""

@@ -12,6 +12,7 @@ from .._warnings import warn_once
 
 _MAX_FRAMES = 10  # from here to `as_completed`
 _SLOW_REPLAY = 1.0  # seconds
+_MANY_STEPS = 100  # with fewer, a new run would not help
 _MAX_SLOW_RUNS = 10_000  # the host forgets the oldest of so many
 _slow_runs: dict[str, None] = {}
 _unordered: ContextVar[object | None] = ContextVar("runlog_unordered_branch", default=None)
@@ -49,8 +50,8 @@ def check_name(name: str, branches: dict[str, object]) -> None:
 
 
 def check_replay(run_id: str, steps: int, seconds: float) -> None:
-    """Warns, once for each run, if a host has needed too long to catch up with the earlier ones."""
-    if seconds <= _SLOW_REPLAY or run_id in _slow_runs:
+    """Warns, once for each run, if a host has needed too long to catch up with many earlier steps."""
+    if seconds <= _SLOW_REPLAY or steps < _MANY_STEPS or run_id in _slow_runs:
         return
     _slow_runs[run_id] = None
     if len(_slow_runs) > _MAX_SLOW_RUNS:
