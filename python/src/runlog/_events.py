@@ -1,7 +1,7 @@
 """The AG-UI events and step records that this package writes, and their JSON."""
 
 import json
-from typing import Any
+from typing import Any, NoReturn
 
 Json = dict[str, Any]
 
@@ -27,7 +27,16 @@ TIMED_OUT = '{"status":"interrupted","reason":"timeout"}'
 CANCELLED = '{"status":"interrupted","reason":"cancelled"}'
 """The result of a tool call whose run was cancelled."""
 
-_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+BY_ALIAS = 'For an object of AG-UI or another pydantic model, pass model_dump(mode="json", by_alias=True)'
+"""Without the option, the fields have the names of Python, such as `message_id`."""
+
+
+def _refuse(value: object) -> NoReturn:
+    advice = f". {BY_ALIAS}" if hasattr(type(value), "model_dump") else ""
+    raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable{advice}")
+
+
+_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_refuse)
 
 
 def to_text(value: Any) -> str:

@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import Context, ContextVar, copy_context
 from typing import Any
 
-from ._events import WITHDRAWN, Json, call_events, step_record, to_text, without_none
+from ._events import BY_ALIAS, WITHDRAWN, Json, call_events, step_record, to_text, without_none
 from ._holding._live_message import LiveMessage
 from ._holding._writer import Writer
 from ._options import check_names, meant_by, with_checked_methods
@@ -239,7 +239,7 @@ class Step:
     def emit(self, *events: dict[str, Any]) -> None:
         """Adds AG-UI events. They are stored with the step's result, or never."""
         if not all(isinstance(event, dict) for event in events):
-            raise TypeError("emit takes dictionaries, each as an argument of its own")
+            raise TypeError(f"emit takes dictionaries, each as an argument of its own. {BY_ALIAS}")
         if any(event.get("type") == "RAW" and event.get("source") == "runlog.record" for event in events):
             raise TypeError("emit does not take step records")
         self._work.events += json.loads(to_text(events))  # a copy, because the caller may change the events later

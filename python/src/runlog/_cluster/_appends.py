@@ -11,7 +11,7 @@ from http import HTTPStatus
 from typing import Protocol
 
 from .._errors import RunlogError
-from .._events import Json, to_bytes
+from .._events import BY_ALIAS, Json, dicts_in, to_bytes
 from ._nodes import TRANSIENT, Nodes, run_path
 from ._rejections import look_up_append
 
@@ -104,6 +104,11 @@ class Appends:
         try:
             look_up = partial(look_up_append, send, headers, on_fence)
             return await send(events, headers=headers, look_up=look_up, is_unknown=was_shared)
+        except RunlogError as error:
+            if error.code == "invalid_event" and (name := _python_name_in(events)):
+                detail = f"{error.detail}. An event has the field {name}. {BY_ALIAS}"
+                raise RunlogError(error.code, detail, error.problem) from None
+            raise
         finally:
             if counted:
                 counted.cancel()
@@ -209,3 +214,10 @@ class Appends:
 def line_members(run_id: str, head: Json, events: bytes) -> bytes:
     """Returns the line of an append in a shared request, without its braces and its id."""
     return to_bytes({"runId": run_id, **head})[1:-1] + b',"events":' + events
+
+
+def _python_name_in(events: bytes) -> str | None:
+    """Returns a field of an event, or of one of its messages, whose name is in snake case. AG-UI has none."""
+    found = [*dicts_in([parsed] if isinstance(parsed := json.loads(events), dict) else parsed)]
+    found += [message for event in found for message in dicts_in(event.get("messages"))]
+    return next((name for one in found for name in one if "_" in name.strip("_")), None)
