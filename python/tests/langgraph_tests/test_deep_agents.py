@@ -72,6 +72,15 @@ async def test_a_subagent_without_durable_tools_does_not_pay(stage: Stage) -> No
     assert keys() == (0, 0)
 
 
+async def test_without_that_rejection_it_would_pay_twice(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("runlog.langgraph._tools.ToolCalls.on_tool_start", lambda *_, **__: None)
+    agent = runs(deep_agent(Script(rounds=[[DELEGATE]]), [payments.pay], ["pay"], subagents=[clerk(Cashier())]))
+    with ledger.holding(["pay"]):
+        await stage.release_at(agent, run_id := await stage.ask(), "pay")
+    await stage.take(agent, run_id)
+    assert ledger.entries("pay") == ["pay", "pay"]
+
+
 async def test_no_repeat_also_holds_in_a_subagent_with_other_options(stage: Stage) -> None:
     inner = clerk(Cashier(), wrap_tool_call(durable_tools()))
     agent = runs(deep_agent(Script(rounds=[[DELEGATE]]), [payments.pay], ["pay"], subagents=[inner]))

@@ -22,7 +22,7 @@ from agents import (
 )
 from comparison import World
 from features import Invoice, Notes, as_tool, configured, judge, tool, with_notes
-from provider import call
+from provider import Say, call
 
 from feature_table import Row
 
@@ -146,3 +146,12 @@ class SessionWithContext(SQLiteSession):
 def session_that_reads_the_context(world: World) -> Agent[Any]:
     clerk = as_tool(world.agent("clerk"), session=SessionWithContext("clerk"))
     return world.agent("desk", {"Go": call("clerk", input="Hello")}, tools=[clerk])
+
+
+PERSISTENT: Any = {"experimental": {"persistent": {"deadline": "24h"}}}
+
+
+@feature(Row("persistent reasoning", note="the host warns, because `invoke` cannot continue after the deadline"))
+def persistent_reasoning(world: World) -> Agent[Any]:
+    script: Any = {"Go": Say("I pay NONCE", (("pay", {}),), has_deadline=True)}
+    return world.agent("desk", script, tools=[tool(world, "pay")], model_settings=ModelSettings(reasoning=PERSISTENT))

@@ -26,6 +26,8 @@ class Say:
     searches: bool = False
     compacts: bool = False
     """The answer also has a compaction, and a commentary before its message."""
+    has_deadline: bool = False
+    """The answer also has the deadline of persistent reasoning."""
     signature: int = 1
     """How many times the signature of its reasoning has the nonce."""
     ids: tuple[str, ...] = ()
@@ -116,8 +118,10 @@ def _response(model: str, nonce: str, say: Say, calls: list[Any]) -> tuple[Any, 
     compaction = {"type": "compaction", "id": f"cmp_{nonce}", "encrypted_content": nonce * 40_000}
     message = {"type": "message", "id": f"msg_{nonce}", "role": "assistant", "status": say.status, "content": content}
     commentary = message | {"id": f"msg_0{nonce}", "phase": "commentary"}
+    deadline = {"type": "reasoning_deadline", "id": f"rd_{nonce}", "deadline": "2030-01-02", "reason": "turn_start"}
     output = [
         {"type": "reasoning", "id": f"rs_{nonce}", "summary": summary, "encrypted_content": nonce * say.signature},
+        *[deadline] * say.has_deadline,
         *[search | {"action": {"type": "search", "query": "news"}}] * say.searches,
         *([compaction, commentary, message | {"phase": "final_answer"}] if say.compacts else [message] * bool(text)),
         *({"type": "function_call", "id": f"fc_{n}{nonce}", **one} for n, one in enumerate(calls)),

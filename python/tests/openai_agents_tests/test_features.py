@@ -14,7 +14,6 @@ from agents import (
     ComputerTool,
     HostedMCPTool,
     LocalShellTool,
-    ModelSettings,
     RunConfig,
     RunContextWrapper,
     RunState,
@@ -107,16 +106,15 @@ def sandboxed() -> Any:
     return importlib.import_module("agents.sandbox").SandboxAgent("coder").as_tool("coder", "Codes.")
 
 
-QUEUE = Row("`input_queue`", False, "use `steer=True`")
-OTHERS = Row("tool search, programmatic tool calling, sandbox agents, persistent reasoning", False)
-PERSISTENT: Any = {"experimental": {"persistent": {"deadline": "24h"}}}
+QUEUE = Row("`input_queue`", False, "a new host would lack its messages. Use `steer=True`")
+SANDBOX = Row("sandbox agents", False, "a new host would lack their files. A tool of `no_repeat` may run one")
+OTHERS = Row("tool search, programmatic tool calling", False)
 NEWER_REFUSED: list[tuple[Row, str, Any, Any]] = [
     (LOCAL, "CustomTool", lambda: {"tools": [agents.CustomTool("sql", "Queries.", str)]}, dict),
     (OTHERS, "ToolSearchTool", lambda: {"tools": [agents.ToolSearchTool()]}, dict),
     (OTHERS, "ProgrammaticToolCallingTool", lambda: {"tools": [agents.ProgrammaticToolCallingTool()]}, dict),
     (QUEUE, "input_queue", dict, lambda: {"run_config": RunConfig(input_queue=agents.RunInputQueue())}),
-    (OTHERS, "sandbox", lambda: {"tools": [sandboxed()]}, dict),
-    (OTHERS, "persistent", lambda: {"model_settings": ModelSettings(reasoning=PERSISTENT)}, dict),
+    (SANDBOX, "sandbox", lambda: {"tools": [sandboxed()]}, dict),
     (NAMES, "unique names", lambda: {"name": "desk", "mcp_config": {"tool_needs_approval": True}}, dict),
 ]
 

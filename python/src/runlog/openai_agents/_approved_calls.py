@@ -27,7 +27,7 @@ def is_due(execution: Execution, decision: Decision) -> bool:
 
 
 def check_edit(execution: Execution, decision: Decision, item: ToolApprovalItem) -> None:
-    """Raises if an approver has changed the arguments."""
+    """Raises if an approver has changed the arguments. The SDK has no call for that, and rejects a changed state."""
     edited = decision.payload.get("editedArgs") if isinstance(decision.payload, dict) else None
     if edited is not None and edited != _arguments(item.arguments):
         cause = f"The decision about the interrupt {decision.id} has editedArgs, which this SDK cannot apply."

@@ -3,7 +3,7 @@
 import contextlib
 import functools
 import types
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any
 
 from agents import Agent, FunctionTool, Handoff
@@ -11,12 +11,15 @@ from agents import Agent, FunctionTool, Handoff
 from ._private import agent_of_handoff, agent_of_tool, function_of
 
 
-def team_of(agent: Agent[Any], *, as_tools: bool = True) -> list[Agent[Any]]:
-    """Returns an agent, and the agents that it reaches through handoffs and `as_tool`, at any depth."""
+def team_of(agent: Agent[Any], *, as_tools: bool = True, without: Collection[str] = ()) -> list[Agent[Any]]:
+    """Returns an agent, and the agents that it reaches through handoffs and `as_tool`, at any depth.
+
+    It does not follow the tools whose names are in `without`.
+    """
     found = [agent]
     for one in found:
         reached: list[Any] = [target for handoff in one.handoffs for target in targets_of(handoff)]
-        reached += [agent_of_tool(tool) for tool in one.tools if as_tools]
+        reached += [agent_of_tool(tool) for tool in one.tools if as_tools and tool.name not in without]
         for new in reached:
             if new is not None and all(new is not old for old in found):
                 found.append(new)

@@ -79,7 +79,7 @@ def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterato
             current_caller.reset(token)
     else:
         config, prefix = config_of(options.get("run_config")), _prefix_of(caller.execution, agent, input)
-        check_inner_run(config)
+        check_inner_run(caller, config)
         invocation = Invocation(caller, config, original_of(agent), prefix)
         copies = Copies(invocation, lambda model: _InnerModel(model, invocation))
         options["run_config"] = copies.config()

@@ -31,6 +31,8 @@ class Caller:
     no_repeat: frozenset[str]
     tool_timeout: float | None
     stores_instructions: bool
+    may_repeat: bool = True
+    """Whether a new host can run it again. That is not so inside a tool of `no_repeat`."""
     ended: bool = False
     """An agent in a task can outlive its caller, and even the run. It then has no more steps."""
 
@@ -98,7 +100,7 @@ class Invocation:
         keeper = keeper_of(execution, context)
 
         async def call(step: Step) -> Any:
-            running = replace(self.caller, ended=False)
+            running = replace(self.caller, may_repeat=self.caller.may_repeat and repeat, ended=False)
             token, cancelled = current_caller.set(running), False
             try:
                 with keeper.watching(step._work, label):

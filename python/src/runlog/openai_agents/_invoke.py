@@ -66,11 +66,11 @@ async def invoke(
     """
     _check_options(options)
     agent, config = original_of(agent), config_of(options.pop("run_config", None))
-    check_run(agent, config, options)
     needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
     context = given.context if isinstance(given := options.get("context"), RunContextWrapper) else given
     stores = flag_of(store_instructions, "store_instructions")
     caller = Caller(run._execution, await checked_names(no_repeat, agent, context), timeout, stores)
+    check_run(agent, config, options, caller.no_repeat)
     display, outer = Display(run._execution), current_step()
     invocation = Invocation(caller, config, agent, display=display)
     copies = Copies(invocation, lambda model: DurableModel(model, invocation, display, outer))

@@ -21,25 +21,30 @@ from pydantic_core import to_jsonable_python
 
 from .._warnings import warn_once
 from ._discovery import reachable, team_of
-from ._invocation import Invocation
+from ._invocation import Caller, Invocation
 from ._private import may_need_approval
 
 _HOSTED_TOOLS = (CodeInterpreterTool, FileSearchTool, ImageGenerationTool, WebSearchTool)  # part of a model call
 _OTHER_HISTORIES = ("session", "conversation_id", "previous_response_id", "auto_previous_response_id")
 _UNSUPPORTED = {
-    "sandbox": "the run has a sandbox",
+    "sandbox": "a new host would lack the files of the sandbox",
     "input_queue": "a new host would lack the messages of input_queue. Use `steer` of `invoke`",
 }
+_PROTECT = "An inner agent may have it if its tool is in no_repeat"
 
 
-def check_run(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any]) -> None:
+def check_run(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any], no_repeat: frozenset[str]) -> None:
     """Raises ValueError if the arguments of `invoke` cannot work."""
     reasons = [f"the history comes from the log, not from {name}" for name in _OTHER_HISTORIES if options.get(name)]
     team = team_of(agent)
     reasons += _unsupported_in(config)
-    reasons += [f"the agent {one.name} needs a sandbox" for one in team if hasattr(one, "default_manifest")]
+    sandboxed = [one for one in team_of(agent, without=no_repeat) if hasattr(one, "default_manifest")]
+    reasons += [f"a new host would lack the sandbox of the agent {one.name}. {_PROTECT}" for one in sandboxed]
     if any(_is_persistent(one.model_settings) for one in team) or _is_persistent(config.model_settings):
-        reasons.append("persistent reasoning pauses with a RunState")
+        warn_once(
+            "invoke cannot continue persistent reasoning after its deadline. It then returns a result without a "
+            "final output, and `to_state().checkpoint_reason` says why"
+        )
     if isinstance(options.get("input"), RunState):
         reasons.append("the input is a RunState. Answer approvals with the `resume` of the next run")
     if any(map(_may_ask, team)):  # the SDK finds the agents of a stored state by their names
@@ -50,11 +55,11 @@ def check_run(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any]) 
     _refuse(reasons)
 
 
-def check_inner_run(config: RunConfig) -> None:
-    """Raises ValueError if the `run_config` of an inner agent cannot work."""
-    if reasons := _unsupported_in(config):
+def check_inner_run(caller: Caller, config: RunConfig) -> None:
+    """Raises ValueError if the `run_config` of an inner agent cannot work. In `no_repeat`, no new host continues it."""
+    if caller.may_repeat and (reasons := [f"{reason}. {_PROTECT}" for reason in _unsupported_in(config)]):
         warn_once(f"an inner agent cannot run: {'; '.join(reasons)}")  # the SDK hides the exceptions of tools
-    _refuse(reasons)
+        _refuse(reasons)
 
 
 def check_agent(invocation: Invocation, agent: Agent[Any]) -> None:
