@@ -18,6 +18,7 @@ from provider import call
 import ledger
 import runlog
 from runlog.openai_agents import invoke
+from runlog.openai_agents._inner import watch_runner
 from stage import INTERRUPTED, Stage
 
 Copy = Callable[[Any], Any]
@@ -40,10 +41,16 @@ COPIES: dict[str, Copy] = {
 
 @pytest.fixture
 def library(monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
-    """Returns a function that makes the SDK's own runner work with copies of agents and of its options."""
+    """Returns a function that makes the SDK's own runner work with copies of agents and of its options.
 
-    def install(of_agent: Copy, of_option: Copy = copy.copy) -> None:
-        runner = agents.run.AgentRunner()
+    A library that starts `late` finds the runner of runlog in that place.
+    """
+
+    def install(of_agent: Copy, of_option: Copy = copy.copy, *, late: bool = False) -> None:
+        monkeypatch.setattr(agents.run, "DEFAULT_AGENT_RUNNER", agents.run.AgentRunner())
+        if late:
+            watch_runner()
+        runner = agents.run.get_default_agent_runner()
         run = runner.run
 
         async def with_copies(agent: Agent[Any], input: Any, **options: Any) -> Any:
@@ -51,7 +58,6 @@ def library(monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
             return await run(of_agent(agent), input, **options)
 
         monkeypatch.setattr(runner, "run", with_copies)
-        monkeypatch.setattr(agents.run, "DEFAULT_AGENT_RUNNER", runner)
 
     return install
 
@@ -84,6 +90,14 @@ async def test_a_copy_behaves_like_the_agent_alone(stage: Stage, library: Any, k
         library(COPIES[kind])
         await (world := World(mcp, kills=True)).with_runlog(feature, stage)
         assert world.observed() == expected
+
+
+async def test_a_late_library_keeps_the_decisions_of_an_inner_agent(stage: Stage, library: Any) -> None:
+    feature = FEATURES["lasting_decisions_of_an_inner_agent"]
+    await (alone := World()).alone(feature)
+    library(Agent.clone, late=True)
+    await (world := World()).with_runlog(feature, stage)
+    assert world.observed() == alone.observed()
 
 
 async def test_the_new_parts_of_a_clone_are_steps(stage: Stage, library: Any) -> None:

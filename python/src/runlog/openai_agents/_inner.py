@@ -23,7 +23,7 @@ from ._agents import Copies, config_of, original_of
 from ._answer import last_events, response_of
 from ._invocation import Invocation, current_caller
 from ._model import Ask, Proxy, Request, model_step
-from ._private import AgentRunner, sdk_runs, set_first_agent, set_last_agent
+from ._private import AgentRunner, first_agent, sdk_runs, set_first_agent, set_last_agent
 from ._refusals import check_inner_run
 from ._session import DurableSession
 from ._stream import Stream
@@ -44,21 +44,26 @@ class _Runner(AgentRunner):
 
     async def run(self, starting_agent: Agent[Any], input: Any, **options: Any) -> Any:
         with _prepared(starting_agent, input, options) as agent:
-            return _with_the_users_agents(agent, await self._runner.run(agent, input, **options))
+            return _with_the_users_agents(_first_of(agent, input), await self._runner.run(agent, input, **options))
 
     def run_sync(self, starting_agent: Agent[Any], input: Any, **options: Any) -> Any:
         with _prepared(starting_agent, input, options) as agent:
-            return _with_the_users_agents(agent, self._runner.run_sync(agent, input, **options))
+            return _with_the_users_agents(_first_of(agent, input), self._runner.run_sync(agent, input, **options))
 
     def run_streamed(self, starting_agent: Agent[Any], input: Any, **options: Any) -> Any:
         with _prepared(starting_agent, input, options) as agent:
             result = self._runner.run_streamed(agent, input, **options)
-        set_first_agent(result, original_of(agent))
+        set_first_agent(result, _first_of(agent, input))
         return result
 
 
+def _first_of(agent: Agent[Any], input: Any) -> Agent[Any]:
+    """The decisions of a state belong to its own agents. A library around this runner can have cloned the given one."""
+    return original_of((first_agent(input) if isinstance(input, RunState) else None) or agent)
+
+
 def _with_the_users_agents(first: Agent[Any], result: RunResult) -> RunResult:
-    set_first_agent(result, original_of(first))
+    set_first_agent(result, first)
     set_last_agent(result, original_of(result.last_agent))
     return result
 

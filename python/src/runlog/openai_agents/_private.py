@@ -144,6 +144,11 @@ def set_first_agent(result: RunResultBase, agent: Agent[Any]) -> None:
         state._starting_agent = agent
 
 
+def first_agent(state: RunState[Any]) -> Agent[Any] | None:
+    """Returns the agent from which a state finds its other agents. Older versions do not keep it."""
+    return getattr(state, "_starting_agent", None)
+
+
 def current_agent(state: RunState[Any]) -> Agent[Any]:
     """Returns the agent that continues a state."""
     assert state._current_agent is not None
