@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -349,4 +350,20 @@ func TestAChildHasTheMetadataOfItsCall(t *testing.T) {
 	h.has(calls, "calls.#.ended", "[false,true,true]")
 	h.has(h.claim(`,"agent":"n"`), "runs.#.metadata", "["+labels+"]", "runs.0.agent", `"n"`)
 	h.has(h.get("/v1/runs?metadata.user=ana"), "runs.#.callerRunId", `["a"]`)
+}
+
+func TestFirstInputOfAChildHasItsUnsetFields(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.ask("a", "t", "")
+	h.claim("")
+	calls := h.host(200, 1, "a/calls", `{"calls":[
+		{"key":"k","input":{"n":1},"metadata":{"runlog.unset":[1]}},
+		{"key":"d","input":{"n":1},"defer":{},"metadata":{"runlog.unset":[1]}},
+		{"key":"e","defer":{},"metadata":{"runlog.unset":[1],"user":"ana"}}]}`)
+	h.has(calls, "calls.#.ended", "[false,false,true]")
+	for _, path := range []string{"calls.0.runId", "calls.1.runId"} {
+		child := url.PathEscape(gjson.GetBytes(calls.body, path).Str)
+		h.has(h.get("/v1/runs/"+child+"/first-input"), "input", `{"n":1}`, "unset", "[1]")
+	}
 }

@@ -172,6 +172,16 @@ async def test_a_deferred_child_its_copy_and_its_retry(stage: Stage, typed: Any)
         assert [given(run.input) for run in (first, copied, await seen.get())] == [GIVEN] * 3
 
 
+async def test_an_older_cluster_gets_a_deferred_child_without_them(
+    stage: Stage, typed: Any, warned: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("runlog._steps._wait_tasks.SNAPSHOT_ORDER", 1000)
+    await stage.turn(lambda run: run.defer("edit", UPDATE, agent=typed))
+    [child] = [run async for run in stage.log.runs(agent=typed)]
+    assert (await stage.events(child["runId"]))[0].keys() == {"type", "threadId", "runId", "input"}
+    assert "arrive as set" in warned.text
+
+
 async def test_a_schedule(stage: Stage, typed: Any) -> None:
     seen: asyncio.Queue[Any] = asyncio.Queue()
 
