@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._cluster._history import read_asked_call, read_branch, read_questions
-from ._cluster._nodes import run_path
 from ._consent import says
 from ._errors import RunlogError
 from ._events import Json, object_in
@@ -82,24 +81,6 @@ async def shown_call(execution: Execution, decision: Decision) -> Json | None:
         asker, patience = decision.asked["runId"], execution.hold.patience
         call = await read_asked_call(execution.nodes, asker, decision.call_id, patience)
     return call and {"name": call["name"], "arguments": call.get("arguments") or "{}"}
-
-
-async def has_trusted_edits(execution: Execution) -> bool:
-    """Reports whether a credential with `write` has sent the `editedArgs` of a run, and has not forwarded them.
-
-    The node marks such a run. In a lenient run, the sender can have written the mark.
-    """
-    nodes, run_id, patience = execution.nodes, execution.hold.first_run_id, execution.hold.patience
-    page = await nodes.read(run_path(run_id, "/events"), from_=0, limit=1, patience=patience)
-    if not any(object_in(one["event"], "metadata").get("runlog.trustedEdits") is True for one in page["events"]):
-        return False
-    return bool((await nodes.read(run_path(run_id), patience=patience))["grammar"] == "strict")
-
-
-def untrusted_edit(interrupt_id: str) -> str:
-    """Returns the message of `edit_not_supported` for an edit that only `allow_untrusted_edits` lets through."""
-    cause = f"The decision about the interrupt {interrupt_id} has editedArgs, which may come from a browser."
-    return f"{cause} Send it with ask and the permission write, or give invoke the option allow_untrusted_edits."
 
 
 def outdated(interrupt_id: str) -> RunlogError:
