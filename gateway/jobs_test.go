@@ -126,6 +126,7 @@ func TestMarksOfRequests(t *testing.T) {
 	asRoot := bearer(root.Text())
 	asPage := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":""}]`))
 	asFixed := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"","runs":{"onBusy":"allow"}}]`))
+	asFixedRoute := bearer(ticketOf(t, root, `[{"may":["create","write"],"prefix":"","runs":{"onBusy":"allow"}}]`))
 	atLevel := func(level string) []string { return append([]string{"Runlog-Client-Level", level}, asRoot...) }
 	const edit = `"resume":[{"interruptId":"q","status":"resolved","payload":{"approved":true,"editedArgs":{"euros":1}}`
 	const asSubmit = `"onBusy":"reject","input":{"messages":[],` + edit + `}]}`
@@ -144,6 +145,7 @@ func TestMarksOfRequests(t *testing.T) {
 		"submit":       {`"input":{` + edit + `,"metadata":{"runlog.forwarded":true}}]}`, atLevel("16"), ""},
 		"submit-14":    {asSubmit, atLevel("14"), ""},
 		"submit-15":    {asSubmit, atLevel("15"), ""},
+		"submit-fixed": {`"input":{"messages":[],` + edit + `}]}`, append(asFixedRoute, "Runlog-Client-Level", "15"), ""},
 		"record":       {`"holder":"h","input":{` + edit + `}]}`, asRoot, ""},
 		"job":          {asJob + saying("m"), asPage, independent},
 		"fixed-onBusy": {asJob + saying("m"), asFixed, ""},

@@ -48,7 +48,7 @@ func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, onBusy string, input
 		hasEdit = hasEdit || decision.Get("payload.editedArgs").Type != gjson.Null
 	}
 	isRecorded := cmd.Holder != "" // a route that records a run passes on the request of its frontend
-	if !hasEdit || isRecorded || mayBeOlderSubmit(r, onBusy, input) {
+	if !hasEdit || isRecorded || mayBeOlderSubmit(r, cmd.Thread, onBusy, input) {
 		return false
 	}
 	return access.Of(r.Context()).Thread(event.MayWrite, cmd.Thread) == nil
@@ -56,9 +56,10 @@ func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, onBusy string, input
 
 // mayBeOlderSubmit reports whether a request has the form in which submit sent decisions before it set runlog.forwarded.
 // Every package with submit sends its level.
-func mayBeOlderSubmit(r *http.Request, onBusy string, input []byte) bool {
+func mayBeOlderSubmit(r *http.Request, thread event.ThreadID, onBusy string, input []byte) bool {
 	level := request.ClientLevel(r)
-	return level > 0 && level < event.LevelSnapshotOrder && onBusy == "reject" && gjson.GetBytes(input, "messages").Exists()
+	rejects := onBusy == "reject" || onBusy == "" && access.FixesOnBusy(r, thread)
+	return level > 0 && level < event.LevelSnapshotOrder && rejects && gjson.GetBytes(input, "messages").Exists()
 }
 
 // mayComeFromChat reports whether a request with newBranch has a form in which the packages of any release edit or regenerate
