@@ -80,12 +80,12 @@ type StepNames struct {
 	Omitted int `json:"omitted"`
 }
 
-// MaxNamedSteps limits the names in [StepNames].
-const MaxNamedSteps = 100
+// maxNamedSteps limits the names in [StepNames].
+const maxNamedSteps = 100
 
 // FirstSteps returns the beginning of a list of steps.
 func FirstSteps(names []string) *StepNames {
-	named := min(len(names), MaxNamedSteps)
+	named := min(len(names), maxNamedSteps)
 	return &StepNames{Names: names[:named], Omitted: len(names) - named}
 }
 

@@ -76,8 +76,9 @@ func (api *API) retryRun(c *gin.Context) error {
 		return err
 	}
 	report := retryReport{PassedRunIDs: stored.Passed}
+	hasOtherPlan := stored.ByCancel != planned.ByCancel || stored.RetryKept != planned.RetryKept || stored.From != ""
 	switch {
-	case len(kept) == 0, stored.ByCancel != planned.ByCancel, stored.RetryKept != planned.RetryKept, stored.From != "": // that retry has another plan
+	case len(kept) == 0, hasOtherPlan:
 	case noWriter != nil:
 		report.KeptFailures = &event.StepNames{Names: []string{}, Omitted: len(kept)}
 	default:

@@ -13,8 +13,9 @@ import (
 //     the result of another step, and a further step has followed.
 //   - A wait that was called together with the step has come to its time first, and a further step has followed.
 //
-// The records do not say which branch has called a step. So the last case is a guess. So is the first one, if another result
-// came between the failure and the next call. Such a step may have run beside the others, and its failure may still end the agent.
+// The records do not say which branch has called a step. So the last case is a guess. So is the first one, unless the step ran
+// alone and the next call came directly after it. Otherwise the later step can belong to another branch, or be the next item
+// of a worker, and the failure may still end the agent.
 
 // verdict says what a retry does with a step.
 type verdict uint8
@@ -35,12 +36,14 @@ type handling struct {
 	last      moment         // the latest call before the function's end
 	deadlines map[int]moment // the first wait that is over, by the number of results before its call
 	followed  map[*call]bool // a call came directly after the outcome of this step
+	parallel  map[*call]bool // this step has overlapped with another one
 	stopped   map[*call]bool // another step was cancelled directly after the outcome of this one, or has lost to it
 }
 
 // handling takes the steps whose failures have ended the function.
 func (s *scope) handling(causes []*call, note event.RetryNote) *handling {
 	h := &handling{note: note, causes: causes, deadlines: map[int]moment{}, followed: map[*call]bool{}, stopped: map[*call]bool{}}
+	h.parallel = s.overlapping()
 	for _, c := range s.calls {
 		if c.built && !(note.ByCause && c.late) && (len(causes) == 0 || !c.called.after(causes[0].ended)) {
 			h.built = h.built.orLater(c.called)
@@ -56,6 +59,25 @@ func (s *scope) handling(causes []*call, note event.RetryNote) *handling {
 	}
 	return h
 }
+
+// overlapping returns the steps that were open together with another one. Waits for a time do not count.
+func (s *scope) overlapping() map[*call]bool {
+	calls := slices.DeleteFunc(slices.Clone(s.calls), func(c *call) bool { return !c.ordered || c.timer })
+	slices.SortFunc(calls, func(a, b *call) int { return a.called.place - b.called.place })
+	overlaps := map[*call]bool{}
+	var longest *call // of the earlier calls, the one that ends last
+	for _, c := range calls {
+		if longest != nil && longest.isOpenAt(c.called) {
+			overlaps[longest], overlaps[c] = true, true
+		}
+		if longest == nil || !longest.open() && c.isOpenAt(longest.ended) {
+			longest = c
+		}
+	}
+	return overlaps
+}
+
+func (c *call) isOpenAt(m moment) bool { return c.open() || c.ended.place > m.place }
 
 func (h *handling) verdict(c *call) verdict {
 	switch {
@@ -83,7 +105,7 @@ func (h *handling) ofBuiltOn(c *call) verdict {
 	switch {
 	case c.isCancelled() && h.ofCancelled(c) == loser:
 		return loser
-	case h.followed[c], c.isCancelled(), isTool, ofPackage(c.name):
+	case h.followed[c] && !h.parallel[c], c.isCancelled(), isTool, ofPackage(c.name):
 		return handled
 	}
 	return doubt

@@ -25,8 +25,6 @@ func TestACancelIsUndoneWithItsCause(t *testing.T) {
 		"a result that nobody has got":    {"+p +q =p =q ~q:1 +a +b !a ~b:2 +c =c ^x<a", "+p +q =p =q ~q:1 +a +b ?+c ?=c"},
 		"a failure that nobody has got":   {"+a +b !a !b ~b:1 ^x<a", "+a +b"},
 		"a result that crosses a cancel":  {"+a +b !a ~b:1 =b ^x<a", "+a +b =b"},
-		"a handled failure":               {"+a +b !a ~b:1 +c =c +d !d ^x<d", "+a +b !a ~b:1 +c =c +d"},
-		"a handled failure in Go":         {"+a +b !a !b~a +c =c +d !d ^x<d", "+a +b !a !b~a +c =c +d"},
 		"a timeout whose fallback fails":  {"+a ~a:0 +b !b ^x<b", "+a ?+b"},
 		"a cancel before the failure":     {"+a +b +c =b !a ~c:1 +d:1 ^x<a", "+a +b +c =b ~c:1 +d:1"},
 		"a loser, then a failure":         {"+a +b =a ~b:1 +c !c ^x<c", "+a +b =a ~b:1 +c"},
@@ -44,18 +42,31 @@ func TestACancelIsUndoneWithItsCause(t *testing.T) {
 	}
 }
 
+func TestAHandledFailureKeepsItsCancels(t *testing.T) {
+	t.Parallel()
+	for _, handled := range []string{"+a +b !a ~b:1 +c =c +d", "+a +b !a !b~a +c =c +d"} {
+		log, chain, retry := failedRuns(presentRules, runsOf(handled+" !d ^x<d")...)
+		checkRetried(t, handled, handled, log, chain, retry)
+	}
+}
+
 func TestFailuresThatStayByAGuess(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ failed, kept, open, withRetryKept string }{
-		"beside a sleep":           {"+a +b +c @t .t +d =d !a !b !c ^x<a", "b c", "", "+a +b +c @t .t +d =d"},
-		"beside two steps":         {"+a +b +c !b =c +d =d !a ^x<a", "b", "", "+a +b +c =c ?+d ?=d"},
-		"inside a step":            {"+o +o/a +o/b @o/t .o/t +o/d !o/a !o/b !o<o/a ^x<o", "o/b", "", "+o +o/a +o/b @o/t .o/t +o/d"},
-		"a loser in Go":            {"+a +b =a +c !c !b~a ^x<c", "b", "", "+a +b =a +c"},
-		"the cancels of a guess":   {"+b +c +e !b ~e:1 =c +d =d +a !a ^x<a", "b", "", "+b +c +e =c ?+d ?=d ?+a"},
-		"a call beside a sleep":    {"+a +b @t .t +c !a ^x<a", "", "b", "+a +b @t .t +c"},
-		"a fallback is no guess":   {"+a !a +b =b +c !c ^x<c", "", "", "+a !a +b =b +c"},
-		"a tool is no guess":       {"+$ +b !$ =b +c =c +d !d ^x<d", "", "", "+$ +b !$ =b +c =c +d"},
-		"a stored race is neither": {"+a +b @t .t #b>t +c !b !a ^x<a", "", "", "+a +b @t .t +c !b"},
+		"beside a sleep":             {"+a +b +c @t .t +d =d !a !b !c ^x<a", "b c", "", "+a +b +c @t .t +d =d"},
+		"beside two steps":           {"+a +b +c !b =c +d =d !a ^x<a", "b", "", "+a +b +c =c ?+d ?=d"},
+		"inside a step":              {"+o +o/a +o/b @o/t .o/t +o/d !o/a !o/b !o<o/a ^x<o", "o/b", "", "+o +o/a +o/b @o/t .o/t +o/d"},
+		"a loser in Go":              {"+a +b =a +c !c !b~a ^x<c", "b", "", "+a +b =a +c"},
+		"the cancels of a guess":     {"+b +c +e !b ~e:1 =c +d =d +a !a ^x<a", "b e", "", "+b +c +e =c ?+d ?=d ?+a"},
+		"a group with a fallback":    {"+a +b !a ~b:1 +c =c +d !d ^x<d", "a b", "", "+a +b ?+c ?=c ?+d"},
+		"the same in Go":             {"+a +b !a !b~a +c =c +d !d ^x<d", "a b", "", "+a +b ?+c ?=c ?+d"},
+		"a later timeout":            {"+a +b !a =b +c ~c:2 +d =d +e !e ^x<e", "a c", "", "+a +b =b ?+c ?+d ?=d ?+e"},
+		"a pool of workers":          {"+a +b !a +c !b +d =c =d +e !e ^x<e", "a b", "", "+a +b ?+c ?+d ?=c ?=d ?+e"},
+		"a fallback with a deadline": {"+a @t !a ~t:1 +b =b +c !c ^x<c", "", "", "+a @t !a ~t:1 +b =b +c"},
+		"a call beside a sleep":      {"+a +b @t .t +c !a ^x<a", "", "b", "+a +b @t .t +c"},
+		"a fallback is no guess":     {"+a !a +b =b +c !c ^x<c", "", "", "+a !a +b =b +c"},
+		"a tool is no guess":         {"+$ +b !$ =b +c =c +d !d ^x<d", "", "", "+$ +b !$ =b +c =c +d"},
+		"a stored race is neither":   {"+a +b @t .t #b>t +c !b !a ^x<a", "", "", "+a +b @t .t +c !b"},
 	} {
 		log, chain, _ := failedRuns(presentRules, runsOf(c.failed)...)
 		plan, _, err := PlanRetry(log, chain, "next", presentRules)

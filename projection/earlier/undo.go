@@ -83,8 +83,18 @@ func (u *undoing) choose(s *scope, h *handling, causes []*call, since int) (agai
 			add(c)
 		}
 	}
+	firstDoubt := never
+	for _, c := range s.calls {
+		if verdicts[c] == doubt && !again[c] && c.ended.place < firstDoubt.place {
+			firstDoubt = c.ended
+		}
+	}
 	for _, c := range s.calls {
 		u.report(c, verdicts[c], again[c])
+		// With retryKept, these cancels would go, too. So the user must hear of them.
+		if v := verdicts[c]; !again[c] && (v == handled || v == loser) && !c.timer && c.mayBeCancelledBy(firstDoubt, never.place) {
+			u.doubts.Failed = append(u.doubts.Failed, c.name)
+		}
 	}
 	return again, first
 }
@@ -92,9 +102,11 @@ func (u *undoing) choose(s *scope, h *handling, causes []*call, since int) (agai
 // report adds a step to the result.
 func (u *undoing) report(c *call, v verdict, again bool) {
 	hasOutcome := c.failed() && !c.hasCancel()
-	isDoubt := v == doubt || v == loser && again && c.hasCancel() // only the replay shows whether that cancel comes again
+	mayBeCancelledAgain := v == loser && again && c.hasCancel() // only the replay shows that
+	isDoubt := v == doubt || mayBeCancelledAgain
+	isSureToRun := again && (hasOutcome || v == repeat || v == handled)
 	switch {
-	case again && (hasOutcome || v == repeat || v == handled), isDoubt && u.note.RetryKept:
+	case isSureToRun, isDoubt && u.note.RetryKept:
 		u.continued = append(u.continued, c.name)
 	case isDoubt && hasOutcome:
 		u.doubts.Failed = append(u.doubts.Failed, c.name)

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { attemptsOf, stop } from "../office.js";
 import { problemOf } from "../play.js";
-import { call, compensate, group, nap, parallel, race, returns, step, storedRace, timeout, uncaught } from "../program.js";
+import { call, compensate, group, ignore, nap, parallel, race, returns, step, storedRace, timeout, uncaught } from "../program.js";
 
 /**
  * @import { Office } from "../office.js"
@@ -146,6 +146,22 @@ export const parallelFailures = {
     await (await run.retry({ retryKept: true })).ended("completed");
     await stop(host);
     assert.deepEqual(attemptsOf(job).sort(), ["next 1", "next 2", "quick 1", "slow 1"]);
+  },
+
+  async "a loser that began before the failure is cancelled again before it starts"(office) {
+    if (office.host !== "Python") return; // only Python cancels a function
+    const contest = timeout("race", [must("slow")], [ignore(must("search"), must("fallback")), must("thank")]);
+    const { run, job } = await office.ask([parallel([must("pay")], [contest])]);
+    const host = office.serve();
+    await job.openAll("pay", "search", "slow").message("gate", "slow");
+    await job.fail("pay");
+    await job.message("got", "pay");
+    await job.pass("search");
+    await run.ended("failed");
+    job.openAll();
+    await (await run.retry({ force: true })).ended("completed");
+    await stop(host);
+    assert.deepEqual(attemptsOf(job).sort(), ["fallback 1", "pay 1", "pay 2", "search 1", "slow 1", "thank 1"]);
   },
 
   "a race after the failure keeps its winner": raceKeepsItsWinner(race, must("quick")),

@@ -16,10 +16,10 @@ type failedCall struct {
 	child event.RunID
 }
 
-// failedCalls returns the first of these steps whose children have failed. first is the run with which the retries began.
+// failedCalls returns those of these steps whose children have failed. first is the run with which the retries began.
 func (rd *RetryReader) failedCalls(log *earlierLog, first *earlier.Run, steps []string) (failed []failedCall, err error) {
 	calls, err := rd.callsOf(log, first, steps)
-	for i := 0; i < len(calls) && len(failed) < event.MaxNamedSteps && err == nil; i++ {
+	for i := 0; i < len(calls) && err == nil; i++ {
 		err = rd.state.Look(func() error {
 			child, ended, err := state.FindCall(rd.state, calls[i].Thread(log.reads[first].Run.Thread))
 			if ended && child != nil && child.Failed() {

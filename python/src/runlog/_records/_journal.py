@@ -48,8 +48,8 @@ class Journal:
     """For each tool call, whether it has a result."""
     retried_calls: set[str] = field(default_factory=set)
     """The calls among them that belong to the failed runs before a retry."""
-    with_turns: set[str] = field(default_factory=set)
-    """The optional steps of those runs, if the node has stored their order."""
+    has_turns: bool = False
+    """Whether those runs have optional records, and the node has given them an order."""
     usage: list[Json] = field(default_factory=list)
     """The tokens of each model call of this run, on all hosts."""
     told: set[str] = field(default_factory=set)
@@ -85,8 +85,7 @@ class Journal:
             if stored.get("optional"):
                 record["optional"] = True
                 self.begins.pop(name, None)
-                if "turn" in record:
-                    self.with_turns.add(name)
+                self.has_turns |= "turn" in record
             else:
                 self.scopes[scope_of(name)].append((record, 0, 0))
         self.failures.clear()

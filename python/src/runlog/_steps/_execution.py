@@ -72,9 +72,9 @@ class Execution:
         self.spans = Spans(hold.run_id, hold.epoch, hold.metadata)
         self.inbox_lock = asyncio.Lock()
         self.racers: set[asyncio.Task[Any]] = set()
+        """The tasks that races have started. They end with the run."""
         self.racing_steps: dict[str, tuple[asyncio.Future[Any], ...]] = {}
         """The open steps in the branches of races, with those branches."""
-        """The tasks that races have started. They end with the run."""
         self._stand_ins: list[tuple[object, Callable[[], Any]]] = []
         self._message_numbers = itertools.count(1)
         self._has_named_host = False

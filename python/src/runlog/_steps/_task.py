@@ -66,14 +66,14 @@ class Task(ABC):
         journal, earlier = self.execution.journal, self._earlier_step()
         if journal.is_optional(self.name):
             self.order.forget(self.name)
-            if self.name in journal.with_turns:
+            if journal.has_turns:
                 await self.order.optional_result(journal.finished[self.name].get("turn", 0))
             return self._recalled(journal.finished[self.name])
 
         begin, stored = self._begin(), journal.finished.get(self.name)
         await self.order.stored_result(self.name, finished=stored is not None)
-        if not stored and self.name in journal.with_turns:  # it may have lost a race against an optional result
-            await self.order.optional_result(math.inf)
+        if not stored and journal.has_turns and journal.begun[self.name]:
+            await self.order.optional_result(math.inf)  # the code may cancel the step again after such a result
         self.execution.verdict.check()
         if stored:
             return self._recalled(stored)
