@@ -14,7 +14,8 @@ from ._errors import Cause, PublicError, RunlogError, StepFailed, StepInterrupte
 from ._handler import WakeAnswer, WakeHandler
 from ._hosting import Outcome
 from ._retry import Retry
-from ._run import Run
+from ._run import Run, current_run
+from ._runtime._hook import Scope
 from ._step import Step, current_step
 from ._summary import Summarize
 from ._typed import RunId, TypedAgent
@@ -38,6 +39,7 @@ __all__ = [
     "RunId",
     "RunInfo",
     "RunlogError",
+    "Scope",
     "Step",
     "StepFailed",
     "StepInterrupted",
@@ -48,6 +50,7 @@ __all__ = [
     "UsageSoFar",
     "WakeAnswer",
     "WakeHandler",
+    "current_run",
     "current_step",
 ]
 

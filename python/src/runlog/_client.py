@@ -35,6 +35,7 @@ from ._holding._leases import Hold
 from ._hosting import Host, Hosting, Outcome
 from ._options import check_names, flag_of, with_checked_methods
 from ._run import Agent, Run, declared
+from ._runtime._hook import Around, checked_hook
 from ._runtime._signals import handle_in_this_process
 from ._serving import Serving
 from ._session import Session, Settings
@@ -117,6 +118,11 @@ class Client:
     - `holder` is the name of this process. No other process may use it. The default is a random name.
     - `headers` go with each request, for example to a gateway. The client reads the mapping each time, so a program
       can replace a token in it.
+    - `around` takes a `Scope` and returns a context manager. A host enters it around each agent and each attempt of a
+      step, in their task or thread. In a task, it can be async. An exception at its entry fails the attempt or the run.
+      One at its exit is only logged.
+    - With `global_hooks=False`, the client sets no task factory, and changes neither `Thread` nor `ThreadPoolExecutor`.
+      A thread that calls a step then needs the caller's context, as `asyncio.to_thread` passes it.
 
     After a fork or a pickle, a client starts anew: it has its own connections and no runs. A `holder` then gets a
     random ending.
@@ -134,6 +140,8 @@ class Client:
         tenant: str | None = None,
         holder: str | None = None,
         headers: Mapping[str, str] | None = None,
+        around: Around | None = None,
+        global_hooks: bool = True,
     ) -> None:
         if not 1 <= lease <= 600:
             raise ValueError(f"lease must be from 1 to 600 seconds, not {lease}")
@@ -148,6 +156,7 @@ class Client:
         self._first_session = Session(Settings(nodes, read, headers, lease, takeover, holder))
         self._keep_waiting = flag_of(keep_waiting, "keep_waiting")
         self._max_takeovers = max_takeovers
+        self._around, self._global_hooks = checked_hook(around), flag_of(global_hooks, "global_hooks")
 
     async def __aenter__(self) -> "Client":
         self._first_session = self._first_session.reopened()
@@ -941,7 +950,8 @@ class Client:
 
     def _host(self, shows_result: bool, session: Session | None = None) -> Host:
         of, takeovers = session or self._session, self._max_takeovers
-        return Host(of.nodes, of.appends, of.leases, of.levels, of.skips, takeovers, shows_result, self._tenant)
+        host = Host(of.nodes, of.appends, of.leases, of.levels, of.skips, takeovers, shows_result, self._tenant)
+        return dataclasses.replace(host, around=self._around, global_hooks=self._global_hooks)
 
     @property
     def _session(self) -> Session:

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import math
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextvars import copy_context
 from dataclasses import dataclass, field
 from typing import Any
@@ -26,6 +26,7 @@ from ._run import Agent, Run, run_of_agent
 from ._runtime._agent_tasks import current_run, watch_tasks, working_runs
 from ._runtime._calling import uninterrupted
 from ._runtime._exits import contained
+from ._runtime._hook import Around, Hook, hooked_in_task
 from ._runtime._threads import watch_threads
 from ._steps._execution import Execution
 from ._steps._skips import Skips
@@ -70,6 +71,8 @@ class Host:
     shows_result: bool
     """Whether RUN_FINISHED gets what the agent returns."""
     tenant: Tenant
+    around: Around | None = None
+    global_hooks: bool = True
     summarizes: bool = False
     """Whether the agent reads its conversation itself, after its summaries."""
     copies: Copies = field(default_factory=Copies)
@@ -88,8 +91,10 @@ class Hosting:
 
     async def run(self, agent: Agent) -> Outcome:
         """Returns when this host is done. If its task is cancelled, it releases the run."""
-        watch_tasks(self._hold.loop)
-        watch_threads()
+        self._hold.has_global_hooks = self._host.global_hooks
+        if self._host.global_hooks:
+            watch_tasks(self._hold.loop)
+            watch_threads()
         self._host.skips.watch(self._hold, self._waits)
         context = copy_context()
         context.run(current_run.set, self._hold)
@@ -157,11 +162,16 @@ class Hosting:
         execution = await self._prepare()
         run: Run[Any] = Run(execution, self._host.tenant)
         run_of_agent.set(run)
+        self._hold.hook = Hook(self._host.around, run) if self._host.around else None
         working_runs.add(self._hold)
         self._hold.stopped.add_done_callback(lambda _: working_runs.remove(self._hold))
-        with execution.spans.of_run():
+
+        def begin() -> Awaitable[Any]:
             self._hold.context = copy_context()
-            return await agent(run)
+            return agent(run)
+
+        with execution.spans.of_run():
+            return await hooked_in_task(self._hold, None, begin)
 
     async def _prepare(self) -> Execution:
         hold = self._hold

@@ -371,6 +371,13 @@ class Run(Generic[RunInput]):
 
         return cast(UsageSoFar, await self._on_host(perform(self._execution, escape(name), read)))
 
+    def is_replaying(self) -> bool:
+        """Returns whether an earlier host has got further than the caller is now, in the agent or in the caller's step.
+
+        Use it to leave out repeated logs and metrics. The steps that an agent calls must not depend on it.
+        """
+        return context_of_caller().run(self._execution.scopes.is_replaying)
+
     def interrupt(
         self,
         id: str,
@@ -421,6 +428,10 @@ class Run(Generic[RunInput]):
         if self._execution.hold.pid != os.getpid():
             work.close()
             raise RuntimeError("a run cannot be used after a fork. Call its steps in the process that has the run")
+        if not self._execution.hold.has_global_hooks and current_run() is None:  # a replay would give it another name
+            work.close()
+            advice = "Start its thread with asyncio.to_thread or contextvars.copy_context().run"
+            raise RuntimeError(f"with global_hooks=False, the caller of a step needs the agent's context. {advice}")
         if asyncio.get_running_loop() is not loop and (refusal := self._execution.progress.refusal(None)):
             work.close()  # the host's event loop can end at any moment
             await asyncio.sleep(_REFUSAL_TIME)
@@ -458,3 +469,8 @@ Agent = Callable[[Run[Any]], Awaitable[Any]]
 
 run_of_agent: ContextVar[Run[Any] | None] = ContextVar("runlog_run_of_agent", default=None)
 """The argument of the agent to which the caller belongs."""
+
+
+def current_run() -> Run[Any] | None:
+    """Returns the run to which the caller belongs, for example in a log filter."""
+    return context_of_caller().get(run_of_agent)

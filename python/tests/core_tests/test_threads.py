@@ -1,8 +1,11 @@
 """The threads behind asyncio.to_thread."""
 
 import asyncio
+import contextvars
+import gc
 import multiprocessing
 import threading
+import weakref
 
 import pytest
 
@@ -27,6 +30,38 @@ async def test_steps_and_runs_use_idle_threads_again(stage: Stage, monkeypatch: 
     monkeypatch.setattr(_threads, "_IDLE_TIME", 0)
     await stage.turn(lambda _: asyncio.gather(*(asyncio.to_thread(int) for _ in range(200))))
     await until(lambda: not any(thread.is_alive() for thread in used))
+
+
+async def test_synchronous_steps_share_a_thread_that_keeps_nothing_of_them(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_threads, "_idle", [])
+    local, variable = threading.local(), contextvars.ContextVar("variable", default="unset")
+
+    def count(_: object = None) -> list[object]:
+        local.uses = getattr(local, "uses", 0) + 1
+        found = variable.get()
+        variable.set("set")
+        return [local.uses, found]
+
+    async def agent(run: runlog.Run) -> list[object]:
+        runs.append(weakref.ref(run))
+        counts = [await run.step("count", count) for _ in range(3)]
+        counts.append(await asyncio.get_running_loop().run_in_executor(None, count))
+        await until(lambda: _threads._idle)
+        return counts
+
+    runs: list[weakref.ref[runlog.Run]] = []
+    counts = [*(await stage.turn(agent)).result, *(await stage.turn(agent)).result]
+    assert counts == [[uses, "unset"] for uses in range(1, 9)]
+    outside = await _threads.in_thread(lambda: (count()[0], runlog.current_run(), runlog.current_step()))
+    assert outside == (9, None, None)
+    await until(lambda: gc.collect() >= 0 and not runs[0]())
+
+
+async def test_synchronous_steps_that_hang_block_no_other(stage: Stage) -> None:
+    together = threading.Barrier(100, timeout=300)
+    await stage.turn(lambda run: asyncio.gather(*(run.step("meet", lambda _: together.wait()) for _ in range(100))))
 
 
 async def test_threads_that_hang_do_not_block_other_steps(stage: Stage) -> None:

@@ -10,6 +10,7 @@ import time
 import uuid
 from collections.abc import Callable, Iterator
 from contextvars import Context
+from typing import TYPE_CHECKING
 
 import httpx
 
@@ -23,6 +24,9 @@ from ._drain import LastRequests, avoid_silent_nodes
 from ._functions import Functions
 from ._probe import Probe
 from ._slots import Slots
+
+if TYPE_CHECKING:
+    from .._runtime._hook import Hook
 
 _RENEWALS_PER_REQUEST = 1000
 _CLEANUP_TIME, _CLEANUP_TIME_AFTER_DRAIN = 2.0, 0.5
@@ -65,6 +69,10 @@ class Hold:
         """Whether that `serve` goes on when it has no work."""
         self.context = Context()
         """That in which the agent was called."""
+        self.hook: Hook | None = None
+        """Runs around the agent and its steps."""
+        self.has_global_hooks = True
+        """Whether the package finds the tasks and threads that the agent starts."""
         self.is_named = False
         """Whether the program has bound something to the run, and has made no unbound call in it since."""
         self.stay = 0.0

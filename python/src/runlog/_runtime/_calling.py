@@ -11,6 +11,7 @@ from .._records._order import let_code_run
 from .._step import Attempt, Step
 from ._agent_tasks import cancels
 from ._exits import contained
+from ._hook import hooked_in_task
 from ._progress import Progress
 from ._threads import context_of_caller, in_thread
 
@@ -18,11 +19,21 @@ T = TypeVar("T")
 
 
 async def call(fn: Callable[[Step], Any], step: Step) -> Any:
-    """Awaits a coroutine function, and runs any other function in a thread. An awaitable result is awaited."""
-    value = fn(step) if inspect.iscoroutinefunction(fn) else await in_thread(lambda: fn(step))
-    while inspect.isawaitable(value):
-        value = await value
-    return value
+    """Awaits a coroutine function, and runs any other function in a thread. An awaitable result is awaited.
+
+    The hook runs around the part in the thread, and around the part in the task.
+    """
+    attempt = step._work
+    if inspect.iscoroutinefunction(fn):
+        return await hooked_in_task(attempt.writer.hold, attempt, lambda: _value_of(fn(step)))
+    value = await in_thread(lambda: fn(step))
+    if not inspect.isawaitable(value):
+        return value
+    try:
+        return await hooked_in_task(attempt.writer.hold, attempt, lambda: _value_of(value))
+    finally:
+        if inspect.iscoroutine(value) and inspect.getcoroutinestate(value) == inspect.CORO_CREATED:
+            value.close()  # the hook has raised at its entry
 
 
 async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
@@ -95,6 +106,12 @@ async def uninterrupted(work: Coroutine[Any, Any, T], hurry: Callable[[], None] 
     if cancel:
         raise cancel
     return task.result()
+
+
+async def _value_of(value: Any) -> Any:
+    while inspect.isawaitable(value):
+        value = await value
+    return value
 
 
 async def _wait(

@@ -12,6 +12,7 @@ import contextlib
 import functools
 import os
 import threading
+import types
 import weakref
 from collections import deque
 from collections.abc import Callable, Coroutine
@@ -25,19 +26,23 @@ from .._holding._leases import Hold
 from .._step import Attempt, current_attempt
 from .._warnings import warn_once
 from ._agent_tasks import current_run
+from ._hook import hooked_in_thread
 
 T = TypeVar("T")
 
-_IDLE_TIME = 60.0  # then a thread of the pools ends
+_Work = Callable[[], Callable[[], object] | None]
+"""What a thread does. It can return a function that the thread calls as soon as it is free again."""
+
+_IDLE_TIME = 60.0  # then a thread ends
 
 _origin: ContextVar[Context | None] = ContextVar("runlog_origin", default=None)  # a job with its own context has none
-_idle: list[SimpleQueue[Callable[[], None]]] = []  # one queue for each thread that waits for work
+_idle: list[SimpleQueue[_Work]] = []  # one queue for each thread that waits for work
 _pools: "weakref.WeakKeyDictionary[Attempt | Hold, _Pool]" = weakref.WeakKeyDictionary()
 _unfinished: "set[_Job]" = set()
 
 
 async def in_thread(work: Callable[[], T]) -> T:
-    """Runs a function in a thread of its own, with the caller's context.
+    """Runs a function in an idle thread or in a new one, with the caller's context and inside the hook of its run.
 
     The event loop's executor has only a few threads, and also resolves the names of the nodes. Blocking tools must not
     use it up. A tool that hangs must not keep the process alive either.
@@ -46,26 +51,30 @@ async def in_thread(work: Callable[[], T]) -> T:
     returned = asyncio.Event()
     values: list[T] = []
     error: BaseException | None = None
-    hold = current_run.get()
+    attempt, thread = current_attempt.get(), _idle_thread()
+    hold = current_run.get() or (attempt.writer.hold if attempt else None)
     end = hold.functions.begin() if hold else lambda: None
 
-    def call() -> None:
+    def call() -> Callable[[], None]:
         nonlocal error
         try:
-            values.append(context.run(work))
+            values.append(context.run(hooked_in_thread, hold, attempt, work))
         except (Exception, asyncio.CancelledError) as raised:
             error = raised
         except BaseException as raised:  # signals reach only the main thread
             error = Exited(raised)
+        return report  # so the next step finds this thread
+
+    def report() -> None:
         end()
         with contextlib.suppress(RuntimeError):  # the event loop is closed
             loop.call_soon_threadsafe(returned.set)
 
-    threading.Thread(target=call, name="runlog-step", daemon=True).start()
+    thread.put(call)
     try:
         await returned.wait()
     except asyncio.CancelledError:
-        if (attempt := current_attempt.get()) and attempt.timeout:
+        if attempt and attempt.timeout:
             warn_once("the step %s has timed out, but its thread goes on and can still have its effect", attempt.name)
         raise
     if error is not None:
@@ -104,7 +113,7 @@ def watch_threads() -> None:
     @functools.wraps(start)
     def start_with_origin(thread: threading.Thread) -> None:
         if (context := context_of_caller()).get(current_run):
-            vars(thread)["run"] = functools.partial(_run_thread, thread, context, thread.run)
+            vars(thread)["run"] = _run_with_origin(thread, context)
         start(thread)
 
     @functools.wraps(submit)
@@ -112,11 +121,14 @@ def watch_threads() -> None:
         context = context_of_caller()
         if not (hold := context.get(current_run)):
             return submit(pool, fn, *arguments, **options)
-        job = functools.partial(_with_origin, context, functools.partial(fn, *arguments, **options))
+        work = functools.partial(fn, *arguments, **options)
         if pool._thread_name_prefix != "asyncio" or hold.dropped.is_set():
-            return _counted(hold, outside_runs().run(submit, pool, job))
+            return _counted(hold, outside_runs().run(submit, pool, functools.partial(_with_origin, context, work)))
         if (attempt := context.get(current_attempt)) and attempt.returned:
             attempt = None
+        work = functools.partial(hooked_in_thread, hold, attempt, work)
+        # The job passes by the libraries that have extended `submit` earlier. They find their variables all the same.
+        job = functools.partial(outside_runs().run, _with_origin, context, work)
         own_pool = _pools.setdefault(attempt or hold, _Pool(pool._max_workers))
         return _counted(hold, own_pool.submit(_Job(hold, attempt), job))
 
@@ -140,9 +152,15 @@ def outside_runs() -> Context:
     return context
 
 
-def _run_thread(thread: threading.Thread, context: Context, run: Callable[[], None]) -> None:
-    vars(thread).pop("run", None)  # the program can keep the thread for longer than the run
-    _with_origin(context, run)
+def _run_with_origin(thread: threading.Thread, context: Context) -> Callable[[], None]:
+    """Returns a real method, because libraries that also extend `start` call its function with the thread."""
+    given = thread.run
+
+    def run(thread: threading.Thread) -> None:
+        vars(thread).pop("run", None)  # the program can keep the thread for longer than the run
+        _with_origin(context, given)
+
+    return types.MethodType(run, thread)
 
 
 def _with_origin(context: Context, job: Callable[[], T]) -> T:
@@ -201,23 +219,31 @@ class _Pool:
                     future.set_exception(error)
 
 
-def _idle_thread() -> SimpleQueue[Callable[[], None]]:
-    """All pools share their threads, because libraries keep a connection for each thread."""
+def _idle_thread() -> SimpleQueue[_Work]:
+    """All steps and pools share their threads, because libraries keep a connection for each thread."""
     with contextlib.suppress(IndexError):
         return _idle.pop()
-    work: SimpleQueue[Callable[[], None]] = SimpleQueue()
-    outside_runs().run(threading.Thread(target=_serve, args=[work], name="runlog-step", daemon=True).start)
+    work: SimpleQueue[_Work] = SimpleQueue()
+    # A library that extends `start` would give the thread the span of its first step for ever.
+    Context().run(lambda: threading.Thread(target=_serve, args=[work], name="runlog-step", daemon=True).start())
     return work
 
 
-def _serve(work: SimpleQueue[Callable[[], None]]) -> None:
+def _serve(queue: SimpleQueue[_Work]) -> None:
     while True:
         try:
-            work.get(timeout=_IDLE_TIME)()
-            _idle.append(work)
+            _do(queue.get(timeout=_IDLE_TIME), queue)
         except Empty:
-            with contextlib.suppress(ValueError):  # a pool has just taken this thread
-                return _idle.remove(work)
+            with contextlib.suppress(ValueError):  # somebody has just taken this thread
+                return _idle.remove(queue)
+
+
+def _do(work: _Work, queue: SimpleQueue[_Work]) -> None:
+    """As a function of its own, it leaves an idle thread no variable that keeps a run in memory."""
+    report = work()
+    _idle.append(queue)
+    if report:
+        report()
 
 
 @atexit.register

@@ -113,6 +113,18 @@ class Scopes:
             self._frameworks[prefix] = ByName(entries_of(self._journal.scopes.get(prefix, ())))
         return self._frameworks[prefix]
 
+    def is_replaying(self) -> bool:
+        """Returns whether an earlier host has got further in the caller's scope. Any thread may call this."""
+        if self._hold.only_reads:
+            return True
+        outer = self.attempt()
+        if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
+            return order.behind
+        if not (prefix := self._prefix()):  # a graph goes on from its checkpoint
+            return False
+        known = self._frameworks.get(prefix)
+        return known.behind if known else bool(self._journal.scopes.get(prefix))
+
     def inboxes(self) -> Inboxes:
         """Returns those of the caller's scope."""
         return self._inboxes.setdefault(self.order(), Inboxes())

@@ -5,6 +5,7 @@ After a pause this happens in the next run, so results are part of the graph's s
 """
 
 import asyncio
+import functools
 import itertools
 import json
 import uuid
@@ -37,6 +38,7 @@ from .._records._failures import (
 )
 from .._runtime._agent_tasks import this_task
 from .._runtime._calling import detached
+from .._runtime._hook import hooked_in_task
 from .._runtime._mistakes import check_pause
 from .._step import Attempt
 from .._steps._scopes import Framework, current_framework, escape
@@ -364,7 +366,8 @@ class ToolCalls(BaseCallbackHandler):
         hold, progress = self._execution.hold, self._execution.progress
         try:
             self._unfinished[call.key] = call, attempt
-            result = await detached(progress, hold, attempt, call.run, self._timeout)
+            work = functools.partial(hooked_in_task, hold, attempt, call.run)
+            result = await detached(progress, hold, attempt, work, self._timeout)
         except BaseException as error:
             if isinstance(error, Exception):  # after a cancel, the call stays unfinished
                 del self._unfinished[call.key]
