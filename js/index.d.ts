@@ -557,6 +557,11 @@ export interface RecordContext extends StepRunner {
   readonly epoch: number;
   /** Whether the run has events of an earlier host. */
   readonly takenOver: boolean;
+  /**
+   * Whether an earlier host has got further than the caller is now, in the agent or in the caller's step. Use it to
+   * leave out repeated logs and metrics. The steps that an agent calls must not depend on it.
+   */
+  isReplaying(): boolean;
   /** The number of events in the log. */
   readonly tail: number;
   /** Makes the run end as `waiting`. The `input.resume` of the next run has the answer. */
@@ -564,6 +569,9 @@ export interface RecordContext extends StepRunner {
   /** The branch of this run, up to its question. It throws `interrupt_outdated` if the run approves a call of another branch. */
   history(): Promise<History>;
 }
+
+/** Returns the run of the calling code, for example in a logger. It needs an agent with steps, and AsyncLocalStorage. */
+export declare function currentRun(): RecordContext | undefined;
 
 /** Orders the ready runs of one tenant. It never puts a run before those of another tenant. */
 export type Priority = "high" | "normal" | "low";

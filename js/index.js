@@ -16,12 +16,13 @@ import { checkCount, checkDuration, checkTakeover, flagOf, wrong } from "./src/o
 import { checkOptions, warnOfOptions } from "./src/options/names.js";
 import { pause, settlesWithin } from "./src/platform/pause.js";
 import { onAbort, shared } from "./src/platform/signals.js";
+import { currentRun } from "./src/runtime/current.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { PublicError } from "./src/steps/public-error.js";
 import { Steps } from "./src/steps/steps.js";
 /** @import { CheckOptions, Client, HandlerOptions, Hold, Named, Options, RecordOptions, ServeContext, ServeOptions } from "./src/types.js" */
 
-export { PublicError, RunlogError, StepFailed, StepInterrupted, defineAgent };
+export { PublicError, RunlogError, StepFailed, StepInterrupted, currentRun, defineAgent };
 
 /** @typedef {import("./src/hosting/serve.js").Options & { prefix: string }} Served */
 /** @typedef {(context: ServeContext<any, any>) => any} Answer */

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { setImmediate as later } from "node:timers/promises";
-import { StepFailed, StepInterrupted, runlog } from "../index.js";
+import { StepFailed, StepInterrupted, currentRun, runlog } from "../index.js";
 import { eventsOf, recordsOf, startHost, steady, wholeRecordsOf } from "./hosts.js";
 import { cluster, log } from "./shared-cluster.js";
 import { failingFetch, random, until } from "./stage.js";
@@ -336,4 +337,41 @@ it("a generator function and a repeat that is no boolean are TypeErrors", async 
     for (const [fn, options] of wrong) for (const perform of [run.step, run.tool]) assert.throws(() => perform("name", fn, options), TypeError);
   });
   assert.deepEqual([status, await records("misused")], ["completed", []]);
+});
+
+describe("the logs of an agent", () => {
+  it("have the run's id, and leave a replay out, with the function of the reference", async () => {
+    const reference = readFileSync(new URL("../../docs/reference/packages.md", import.meta.url), "utf8");
+    const [, code] = /## Logs of an agent.*?```js\n(.*?)```/s.exec(reference) ?? [];
+    /** @type {unknown[]} */
+    const lines = [];
+    const output = { log: (/** @type {string} */ line) => lines.push(JSON.parse(line)) };
+    const info = new Function("currentRun", "console", `${code} return info;`)(currentRun, output);
+    await twice("logs", async (run, leave) => {
+      info("start");
+      await run.step("first", () => later().then(() => info("first")));
+      info("between");
+      await run.step("outer", async () => {
+        info("outer begins");
+        await run.step("inner", () => info("inner"));
+        info("outer goes on");
+        await leave();
+      });
+      info("end");
+    });
+    info("outside");
+    const texts = ["start", "first", "between", "outer begins", "inner", "outer goes on", "outer goes on", "end"];
+    assert.deepEqual(lines, [...texts.map((text) => ({ runId: "logs", text })), { text: "outside" }]);
+  });
+
+  it("of a retry are a replay up to the failed step", async () => {
+    const agent = async (/** @type {Run} */ run) => {
+      const before = run.isReplaying();
+      await run.step("pay", () => {});
+      return [before, await run.step("send", () => (run.retryOf ? run.isReplaying() : assert.fail("down")))];
+    };
+    assert.equal((await hosted("logs-retry", agent)).status, "failed");
+    const { runId } = await log.retry("logs-retry");
+    assert.deepEqual((await hosted(runId, agent)).result, [true, false]);
+  });
 });

@@ -61,6 +61,9 @@ export const scopeAt = (mark) => mark?.run.steps.deref()?.scopes.get(mark);
 /** @param {Steps} steps */
 export const currentScope = (steps) => scopeAt(currentMarks().find(({ run }) => run === steps.remains));
 
+/** currentRun returns the argument of the agent from which the running code stems. */
+export const currentRun = () => currentMarks().at(-1)?.run.steps.deref()?.agentContext;
+
 /** Whether the running code may have a place in a queue. Other runs wait for that, so its calls must return. */
 export const isJob = () => storage.getStore()?.job !== undefined;
 

@@ -90,6 +90,11 @@ export class Scope {
     return (this.#order ??= this.#steps.orderOf(this, this.#entered));
   }
 
+  /** Whether an earlier host came further in this scope than this one is. */
+  get isReplaying() {
+    return this.#order?.isBehind ?? this.past.recordsIn(this.prefix).length > 0;
+  }
+
   /** Whether this host or an earlier one has called a step in this scope. */
   get hasSteps() {
     return this.#counts.size > 0 || this.past.recordsIn(this.prefix).length > 0;

@@ -77,6 +77,8 @@ export class Steps {
   #running = new Map();
   /** Whether the source of the run is a function. */
   hasAgent = false;
+  /** The argument of that function, from its call on. @type {unknown} */
+  agentContext;
   /** @type {WeakMap<import("../runtime/current.js").Mark, Scope>} */
   scopes = new WeakMap();
   /** @type {(() => void) | undefined} */
@@ -229,12 +231,13 @@ export class Steps {
   /** context returns what steps add to the context of an agent. */
   context() {
     const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#runner.working > 0);
-    return /** @satisfies {PlainRunner & Pick<RecordContext, "interrupt" | "usage"> & Record<symbol, object>} */ ({
+    return /** @satisfies {PlainRunner & Pick<RecordContext, "interrupt" | "usage" | "isReplaying"> & Record<symbol, object>} */ ({
       [stepsMember]: this,
       [markMember]: this.#root.mark,
       step: (name, fn, options) => runner().step(name, fn, options),
       tool: (callId, fn, options) => runner().tool(callId, fn, options),
       changed: (name) => runner().changed(name),
+      isReplaying: () => this.#hold.test?.onlyReads === true || (currentScope(this) ?? this.#root).isReplaying,
       sleep: (...given) => runner().sleep(...given),
       inbox: (name, options) => runner().inbox(name, options),
       call: (name, input, options) => runner().call(name, input, options),
@@ -266,11 +269,12 @@ export class Steps {
    */
   async call(agent, contextOf) {
     this.hasAgent = true;
-    if (this.#hold.takenOver && this.#hold.leases > 1) {
+    if ((this.#hold.takenOver && this.#hold.leases > 1) || this.#hold.retryOf !== undefined) {
       await this.#journal.peek();
       if (this.#journal.hasRecords) await this.ready();
     }
     const context = await contextOf();
+    this.agentContext = context;
     if (this.globalHooks) for (const install of beforeAgents) install();
     this.#unfollow = followAgent();
     if (!this.halted.aborted) workingAgents.set(this, /** @type {any} */ (context).messages?.slice());
