@@ -2,9 +2,6 @@
 
 import asyncio
 import os
-import shutil
-import subprocess
-import tempfile
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -27,7 +24,7 @@ from test_old_chats import config_of, moves, texts
 
 import ledger
 import runlog
-from cluster import REPOSITORY
+from postgres import Postgres
 from stage import Stage, answer
 
 
@@ -37,24 +34,10 @@ class BlockingSaver(InMemorySaver):
 
 @pytest.fixture(scope="session")
 def postgres() -> Iterator[str]:
-    """A server that listens only on a socket in its folder."""
-    programs = Path(subprocess.check_output(REPOSITORY / "scripts/postgres.sh", text=True).strip())
-    user = "nobody" if os.geteuid() == 0 else None  # Postgres does not run as root
-    with tempfile.TemporaryDirectory() as folder:
-
-        def run(program: str, *arguments: str) -> None:
-            subprocess.run([programs / program, "-D", folder, *arguments], user=user, cwd=folder, check=True)
-
-        if user:
-            shutil.chown(folder, user)
-        run("initdb", "--username=test", "--auth=trust", "--encoding=UTF8", "--no-locale", "--no-sync")
-        run("pg_ctl", "start", "--log=log", f"--options=-F -h '' -k {folder}")
-        try:
-            with PostgresSaver.from_conn_string(address := f"host={folder} user=test dbname=postgres") as saver:
-                saver.setup()
-            yield address
-        finally:
-            run("pg_ctl", "stop", "--mode=immediate")
+    with Postgres() as server:
+        with PostgresSaver.from_conn_string(address := f"host={server.folder} user=test dbname=postgres") as saver:
+            saver.setup()
+        yield address
 
 
 @asynccontextmanager
