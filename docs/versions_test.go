@@ -1,17 +1,19 @@
 package docs
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 	"testing"
 )
 
 var (
-	pinned       = regexp.MustCompile(`([\w-]+)(?:\[[\w,-]+\])?==([\w.]+)`)
-	testedRow    = regexp.MustCompile("(?m)^\\| `([\\w-]+)` \\| ([\\w.]*) ?\\| ([\\w.]+) \\|$")
-	installLine  = regexp.MustCompile(`pip install (.*)`)
-	adapterRange = regexp.MustCompile(`Framework\("([\w-]+)", oldest="([\d.]+)", newest="([\d.]+)"\)`)
-	interpreters = regexp.MustCompile(`oldest_python=(\S+) newest_python=(\S+)`)
+	pinned        = regexp.MustCompile(`([\w-]+)(?:\[[\w,-]+\])?==([\w.]+)`)
+	testedRow     = regexp.MustCompile("(?m)^\\| `([\\w-]+)` \\| ([\\w.]*) ?\\| ([\\w.]+) \\|$")
+	installLine   = regexp.MustCompile(`pip install (.*)`)
+	adapterRange  = regexp.MustCompile(`Framework\("([\w-]+)", oldest="([\d.]+)", newest="([\d.]+)"\)`)
+	sentryForNode = regexp.MustCompile(`"@sentry/node": "(.*?)"`)
+	interpreters  = regexp.MustCompile(`oldest_python=(\S+) newest_python=(\S+)`)
 )
 
 // locked returns the versions of the packages in one environment of the Python tests.
@@ -28,6 +30,9 @@ func TestTestedVersionsAreLocked(t *testing.T) {
 	oldest, newest := locked(t, "oldest"), locked(t, "newest")
 	python := interpreters.FindStringSubmatch(page(t, root+"/python/environment"))
 	oldest["python"], newest["python"] = python[1], python[2]
+	for name, version := range locked(t, "neighbours") {
+		newest[name] = cmp.Or(newest[name], version)
+	}
 
 	table := section(t, "compatibility.md#tested-versions")
 	rows := testedRow.FindAllStringSubmatch(table, -1)
@@ -38,6 +43,10 @@ func TestTestedVersionsAreLocked(t *testing.T) {
 		if name := row[1]; row[2] != oldest[name] || row[3] != newest[name] {
 			t.Errorf("compatibility.md has %s, but the tests use %q and %q", row[0], oldest[name], newest[name])
 		}
+	}
+	sentry := sentryForNode.FindStringSubmatch(page(t, root+"/conformance/js/package.json"))
+	if !strings.Contains(table, "`@sentry/node` "+sentry[1]) {
+		t.Errorf("compatibility.md does not name @sentry/node %s", sentry[1])
 	}
 }
 

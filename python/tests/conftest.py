@@ -8,9 +8,17 @@ from pathlib import Path
 
 import pytest
 
+import neighbours
 import runlog
 from cluster import REPOSITORY, Cluster
 from stage import Stage
+
+neighbours.start("before")
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _late_neighbour() -> None:
+    neighbours.start("after")
 
 
 @pytest.fixture(scope="session")

@@ -6,11 +6,14 @@ import os
 import signal
 import sys
 
+import neighbours
 import runlog
 
 
 async def host(module: str, name: str, run_id: str, *urls: str) -> None:
+    neighbours.start("before")
     agent = getattr(importlib.import_module(module), name)
+    neighbours.start("after")
     lease = 6 if run_id == "-" else 1  # another host that serves would take the run if a busy machine delays a renewal
     async with runlog.Client(urls, access=os.environ.get("ACCESS"), lease=lease, takeover=600) as log:
         if run_id == "-":

@@ -205,7 +205,8 @@ class Stage:
     async def _hanging(self, agent: Any, run_id: str, point: str, env: dict[str, str]) -> AsyncIterator[None]:
         # A framework takes seconds to import, so these hosts are forks of a process that has imported it.
         forks = multiprocessing.get_context("forkserver")
-        forks.set_forkserver_preload([name for name in _SLOW_IMPORTS if name in sys.modules])
+        of_sentry = [name for name in sys.modules if name.rpartition(".")[0] == "sentry_sdk.integrations"]
+        forks.set_forkserver_preload([name for name in _SLOW_IMPORTS if name in sys.modules] + of_sentry)
         arguments = [agent.__module__, agent.__name__, run_id, *self.cluster.urls]
         process = forks.Process(target=host.main, args=(arguments, {**os.environ, **env, "HANG_AT": point}))
         before = ledger.entries().count(point)
