@@ -1,5 +1,6 @@
 // Starts Sentry with its default integrations, for `node --import`. It sends nothing.
 // SENTRY_STARTS is `before` or `after` the package's hooks. SENTRY_WITHOUT names an integration to remove.
+import process from "node:process";
 import * as Sentry from "@sentry/node";
 
 if (process.env.SENTRY_STARTS === "after") {

@@ -1,18 +1,23 @@
 // Runs other tests again, with Sentry in their process and in those of their hosts.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { provideBinary } from "../../js/tests/stage.js";
 
 /** @typedef {{ file: string, names: string[], without?: string }} Scenes */
 
+// The libraries of the durable fetch are in another suite, and need Node 22.
+execFileSync(join(import.meta.dirname, "../install"), ["models"]);
+const folder = execFileSync(join(import.meta.dirname, "../../scripts/node22.sh"), { encoding: "utf8" }).trim();
+
 /** @type {Scenes[]} */
 const all = [
-  { file: "../../js/tests/steps.test.js", names: ["steps inside steps", "the logs of an agent"] },
+  { file: "../../js/tests/steps.test.js", names: ["get their own records", "the logs of an agent"] },
   { file: "../../js/tests/endings.test.js", names: ["does throw can"], without: "OnUncaughtException" },
   { file: "invoke.test.js", names: ["in a tool of noRepeat", "end the run as waiting"] },
   { file: "tanstack-invoke.test.js", names: ["in a tool of noRepeat", "waits for an approval, which is given"] },
+  { file: "../models/libraries.test.js", names: ["writes the conversation and the tokens, with a stream"] },
 ];
 
 /**
@@ -33,7 +38,7 @@ function reportOf({ file, names, without }, starts) {
   const patterns = names.map((name) => `--test-name-pattern=${name}`);
   const command = ["--test-reporter=tap", ...patterns, join(import.meta.dirname, file)];
   return new Promise((resolve, reject) => {
-    execFile(process.execPath, command, { env }, (error, stdout) => {
+    execFile(join(folder, "node"), command, { env }, (error, stdout) => {
       if (error) reject(new Error(stdout, { cause: error }));
       else resolve(stdout);
     });

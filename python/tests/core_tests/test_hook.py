@@ -25,6 +25,11 @@ async def record(stage: Stage, around: Any, agent: Any) -> runlog.Outcome:
         return await log.record(agent, thread_id=stage.thread_id)
 
 
+def example_of(heading: str) -> str:
+    section = (REPOSITORY / "docs/reference/packages.md").read_text().split(f"\n{heading}\n")[1]
+    return section.split("```python\n")[1].split("```")[0]
+
+
 def place() -> object:
     try:
         return asyncio.current_task()
@@ -178,13 +183,28 @@ async def test_what_is_no_hook(stage: Stage) -> None:
     assert not ledger.entries()
 
 
+async def test_the_hook_of_the_reference_gives_each_step_a_scope_of_sentry(stage: Stage) -> None:
+    sentry_sdk = pytest.importorskip("sentry_sdk")
+    names = {"contextmanager": contextmanager, "runlog": runlog, "sentry_sdk": sentry_sdk, "urls": stage.cluster.urls}
+    exec(example_of("### around"), names)
+
+    def tags(_: object = None) -> Any:
+        return sentry_sdk.get_isolation_scope().apply_to_event({}, {})["tags"]
+
+    async def agent(run: runlog.Run) -> list[Any]:
+        return [await run.step("pay", tags), tags()]
+
+    async with names["log"] as log:
+        outcome = await log.record(agent)
+    assert outcome.result == [{"run": outcome.run_id, "step": name} for name in ("pay#1", None)]
+
+
 @pytest.fixture
 def logged(caplog: pytest.LogCaptureFixture) -> Iterator[pytest.LogCaptureFixture]:
     """Has the filter of the reference."""
-    section = (REPOSITORY / "docs/reference/packages.md").read_text().split("\n## Logs of an agent\n")[1]
     handler = logging.Handler()
     handler.emit = lambda record: ledger.note(f"{record.run_id} {record.getMessage()}")
-    exec(section.split("```python\n")[1].split("```")[0], {"logging": logging, "runlog": runlog, "handler": handler})
+    exec(example_of("## Logs of an agent"), {"logging": logging, "runlog": runlog, "handler": handler})
     logging.getLogger("shop").addHandler(handler)
     caplog.set_level(logging.INFO, "shop")
     yield caplog

@@ -23,7 +23,7 @@ async def test_each_thread_has_the_span_of_its_own_run(stage: Stage) -> None:
         return found.result(60)
 
     async def in_executor(_: runlog.Step) -> Any:
-        return await asyncio.get_running_loop().run_in_executor(None, current)
+        return await asyncio.to_thread(current)
 
     async def agent(run: runlog.Run) -> None:
         reaches_threads = neighbours.NAME in ("sentry", "opentelemetry")  # the others patch only executors

@@ -1,5 +1,8 @@
 """Graphs whose hosts are killed."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 import graphs
 import pytest
 
@@ -116,3 +119,36 @@ async def test_a_ticket_for_one_thread(secure_stage: Stage) -> None:
     await stage.kill_at(graphs.agent, run_id, "model 2", SSL_CERT_FILE=str(stage.cluster.ca), **access)
     await assert_log_is_state(stage, await stage.take(graphs.agent, run_id))
     assert ledger.entries("weather") == ["weather"]
+
+
+async def test_the_hook_runs_around_tools_and_in_the_threads_of_synchronous_code(stage: Stage) -> None:
+    @contextmanager
+    def around(scope: runlog.Scope) -> Iterator[None]:
+        before = len(ledger.entries())
+        yield
+        seen.extend((entry, scope.step is not None, scope.in_thread) for entry in ledger.entries()[before:])
+
+    seen: list[tuple[str, bool, bool]] = []
+    async with runlog.Client(stage.cluster.urls, around=around) as log:
+        await log.record(graphs.nested_agent, run_id=await stage.ask("!book"))
+        await log.record(graphs.agent, run_id=await stage.ask("!weather"))
+    assert {("book", True, True), ("weather", True, False), ("first 1", False, True)} <= {*seen}
+
+
+async def test_a_node_replays_only_up_to_its_last_stored_step(stage: Stage) -> None:
+    seen = []
+
+    async def agent(run: runlog.Run) -> None:
+        async def node(_: object) -> None:
+            seen.append(run.is_replaying())
+            await run.step("stored", lambda _: seen.append(run.is_replaying()))
+            seen.append(run.is_replaying())
+            await ledger.reach("node")
+
+        await invoke(run, graphs.sequence(node, lambda _: seen.append(run.is_replaying())))
+        seen.append(run.is_replaying())
+
+    with ledger.holding(["node"]):
+        await stage.release_at(agent, run_id := await stage.ask(), "node")
+    await stage.take(agent, run_id)
+    assert seen == [False, False, False, True, False, False, False]

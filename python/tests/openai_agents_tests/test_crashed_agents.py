@@ -2,6 +2,8 @@
 
 import asyncio
 import dataclasses
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import assistant
@@ -58,3 +60,19 @@ async def test_a_check_calls_no_model_and_no_tool(stage: Stage) -> None:
     before = ledger.entries(), (await stage.log.run(run_id))["tail"]
     assert await stage.log.check(assistant.agent, prefix=stage.thread_id) == runlog.Checked(1, [])
     assert (ledger.entries(), (await stage.log.run(run_id))["tail"]) == before
+
+
+async def test_the_hook_runs_around_the_work_that_a_new_host_has_left(stage: Stage) -> None:
+    @contextmanager
+    def around(scope: runlog.Scope) -> Iterator[None]:
+        before, replays = len(ledger.entries()), scope.run.is_replaying()
+        yield
+        if "book" in ledger.entries()[before:]:
+            seen.append((scope.step is not None, scope.in_thread, replays, scope.run.is_replaying()))
+
+    seen: list[tuple[bool, ...]] = []
+    with ledger.holding(["model 1"]):
+        await stage.release_at(assistant.agent, run_id := await stage.ask("!book"), "model 1")
+    async with runlog.Client(stage.cluster.urls, around=around) as log:
+        await log.record(assistant.agent, run_id=run_id, wait=60)
+    assert seen == [(True, True, False, False), (True, False, False, False), (False, False, True, False)]

@@ -127,8 +127,7 @@ def watch_threads() -> None:
         if (attempt := context.get(current_attempt)) and attempt.returned:
             attempt = None
         work = functools.partial(hooked_in_thread, hold, attempt, work)
-        # The job passes by the libraries that have extended `submit` earlier. They find their variables all the same.
-        job = functools.partial(outside_runs().run, _with_origin, context, work)
+        job = functools.partial(Context().run, _with_origin, context, work)  # no variable lasts until the next job
         own_pool = _pools.setdefault(attempt or hold, _Pool(pool._max_workers))
         return _counted(hold, own_pool.submit(_Job(hold, attempt), job))
 

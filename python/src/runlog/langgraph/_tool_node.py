@@ -118,7 +118,7 @@ def _connect(node: Any) -> None:
             return wrapped(request)
         blocking = execute if is_repeated else wrapped
 
-        async def in_loop() -> Any:  # the tool gets a new thread, so this one goes on if the wrapper gives the tool up
+        async def in_loop() -> Any:  # the tool gets another thread, so this one goes on if the wrapper gives it up
             try:
                 return await wrap_async(request, lambda passed: in_thread(lambda: blocking(passed)))
             except GraphInterrupt as question:

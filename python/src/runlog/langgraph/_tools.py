@@ -251,6 +251,8 @@ class ToolCalls(BaseCallbackHandler):
         """A new host skips finished nodes, so the names of steps count only inside their node."""
         try:
             return str(get_config()["configurable"]["checkpoint_ns"])
+        except KeyError:  # a log filter asks between two nodes, and a chain has called the graph
+            return ""
         except RuntimeError:  # in Python 3.10, LangGraph does not know in which async node it is
             return self._store.state.newest_checkpoint(self._execution.hold.thread_id) or ""
 
