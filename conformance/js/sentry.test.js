@@ -1,24 +1,25 @@
 // Runs other tests again, with Sentry in their process and in those of their hosts.
+// SENTRY_SCENES=all adds the slow ones, as `make prerelease` does.
 import assert from "node:assert/strict";
-import { execFile, execFileSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { provideBinary } from "../../js/tests/stage.js";
 
 /** @typedef {{ file: string, names: string[], without?: string }} Scenes */
 
-// The libraries of the durable fetch are in another suite, and need Node 22.
-execFileSync(join(import.meta.dirname, "../install"), ["models"]);
-const folder = execFileSync(join(import.meta.dirname, "../../scripts/node22.sh"), { encoding: "utf8" }).trim();
-
 /** @type {Scenes[]} */
-const all = [
-  { file: "../../js/tests/steps.test.js", names: ["get their own records", "the logs of an agent"] },
+const short = [
   { file: "../../js/tests/endings.test.js", names: ["does throw can"], without: "OnUncaughtException" },
   { file: "invoke.test.js", names: ["in a tool of noRepeat", "end the run as waiting"] },
+];
+/** The last one needs Node 22, and the packages of its suite. @type {Scenes[]} */
+const slow = [
+  { file: "../../js/tests/steps.test.js", names: ["get their own records", "the logs of an agent"] },
   { file: "tanstack-invoke.test.js", names: ["in a tool of noRepeat", "waits for an approval, which is given"] },
   { file: "../models/libraries.test.js", names: ["writes the conversation and the tokens, with a stream"] },
 ];
+const all = process.env.SENTRY_SCENES === "all" ? [...short, ...slow] : short;
 
 /**
  * reportOf returns the TAP report of some tests.
@@ -38,7 +39,7 @@ function reportOf({ file, names, without }, starts) {
   const patterns = names.map((name) => `--test-name-pattern=${name}`);
   const command = ["--test-reporter=tap", ...patterns, join(import.meta.dirname, file)];
   return new Promise((resolve, reject) => {
-    execFile(join(folder, "node"), command, { env }, (error, stdout) => {
+    execFile(process.execPath, command, { env }, (error, stdout) => {
       if (error) reject(new Error(stdout, { cause: error }));
       else resolve(stdout);
     });

@@ -7,6 +7,7 @@ import importlib
 from typing import TYPE_CHECKING
 
 from ._answers import Grant, History, Interrupt, Message, RunInfo, ThreadInfo, ToolCall, UsageSoFar
+from ._around import Scope
 from ._asking import Limit, Priority
 from ._check import Checked, Diverged, Reordered
 from ._client import Client
@@ -15,7 +16,6 @@ from ._handler import WakeAnswer, WakeHandler
 from ._hosting import Outcome
 from ._retry import Retry
 from ._run import Run, current_run
-from ._runtime._hook import Scope
 from ._step import Step, current_step
 from ._summary import Summarize
 from ._typed import RunId, TypedAgent

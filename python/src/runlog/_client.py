@@ -15,6 +15,7 @@ from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
 
 from ._answers import FixedValues, Grant, History, RunInfo, ThreadInfo
+from ._around import Around, checked_around
 from ._asking import Limit, OnBusy, Priority, checked_limit, checked_priority, start_time
 from ._check import Checked, check
 from ._cluster._access import read_access
@@ -35,7 +36,6 @@ from ._holding._leases import Hold
 from ._hosting import Host, Hosting, Outcome
 from ._options import check_names, flag_of, with_checked_methods
 from ._run import Agent, Run, declared
-from ._runtime._hook import Around, checked_hook
 from ._runtime._signals import handle_in_this_process
 from ._serving import Serving
 from ._session import Session, Settings
@@ -156,7 +156,7 @@ class Client:
         self._first_session = Session(Settings(nodes, read, headers, lease, takeover, holder))
         self._keep_waiting = flag_of(keep_waiting, "keep_waiting")
         self._max_takeovers = max_takeovers
-        self._around, self._global_hooks = checked_hook(around), flag_of(global_hooks, "global_hooks")
+        self._around, self._global_hooks = checked_around(around), flag_of(global_hooks, "global_hooks")
 
     async def __aenter__(self) -> "Client":
         self._first_session = self._first_session.reopened()

@@ -9,6 +9,7 @@ from contextvars import copy_context
 from dataclasses import dataclass, field
 from typing import Any
 
+from ._around import Around, hook_for
 from ._cluster._appends import Appends
 from ._cluster._copies import Copies
 from ._cluster._levels import DAILY_WORK, JOBS, LIFETIMES, Levels
@@ -26,7 +27,7 @@ from ._run import Agent, Run, run_of_agent
 from ._runtime._agent_tasks import current_run, watch_tasks, working_runs
 from ._runtime._calling import uninterrupted
 from ._runtime._exits import contained
-from ._runtime._hook import Around, Hook, hooked_in_task
+from ._runtime._hook import hooked_in_task
 from ._runtime._threads import watch_threads
 from ._steps._execution import Execution
 from ._steps._skips import Skips
@@ -162,7 +163,7 @@ class Hosting:
         execution = await self._prepare()
         run: Run[Any] = Run(execution, self._host.tenant)
         run_of_agent.set(run)
-        self._hold.hook = Hook(self._host.around, run) if self._host.around else None
+        self._hold.hook = hook_for(self._host.around, run) if self._host.around else None
         working_runs.add(self._hold)
         self._hold.stopped.add_done_callback(lambda _: working_runs.remove(self._hold))
 

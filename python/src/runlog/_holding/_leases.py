@@ -10,7 +10,7 @@ import time
 import uuid
 from collections.abc import Callable, Iterator
 from contextvars import Context
-from typing import TYPE_CHECKING
+from typing import Any
 
 import httpx
 
@@ -24,9 +24,6 @@ from ._drain import LastRequests, avoid_silent_nodes
 from ._functions import Functions
 from ._probe import Probe
 from ._slots import Slots
-
-if TYPE_CHECKING:
-    from .._runtime._hook import Hook
 
 _RENEWALS_PER_REQUEST = 1000
 _CLEANUP_TIME, _CLEANUP_TIME_AFTER_DRAIN = 2.0, 0.5
@@ -69,8 +66,8 @@ class Hold:
         """Whether that `serve` goes on when it has no work."""
         self.context = Context()
         """That in which the agent was called."""
-        self.hook: Hook | None = None
-        """Runs around the agent and its steps."""
+        self.hook: Callable[[Any, bool], object] | None = None
+        """Takes an attempt or None, and whether the caller is a thread. It returns what the option `around` does."""
         self.has_global_hooks = True
         """Whether the package finds the tasks and threads that the agent starts."""
         self.is_named = False

@@ -1,0 +1,46 @@
+"""The option `around` of a client."""
+
+import inspect
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from dataclasses import dataclass
+from typing import Any
+
+from ._run import Run
+from ._step import Attempt, Step
+
+
+@dataclass(frozen=True)
+class Scope:
+    """The code around which the hook `around` of a client runs: an agent, or the function of a step."""
+
+    run: Run[Any]
+    step: Step | None
+    """It is None outside steps."""
+    name: str | None
+    """The name of the step in the log, such as `order#1/pay#2`."""
+    in_thread: bool
+    """Whether the code is synchronous and has a thread of the host. Otherwise it runs in a task."""
+
+
+Around = Callable[[Scope], AbstractContextManager[object] | AbstractAsyncContextManager[object]]
+
+
+def checked_around(around: Around | None) -> Around | None:
+    """Returns the option, unless it can never give a context manager."""
+    kinds = (inspect.isgeneratorfunction, inspect.isasyncgenfunction, inspect.iscoroutinefunction)
+    if around is not None and (not callable(around) or any(is_kind(around) for is_kind in kinds)):
+        wanted = "a function that takes the scope and returns a context manager, as @contextmanager makes one"
+        raise TypeError(f"around must be {wanted}, not {around!r}")
+    return around
+
+
+def hook_for(around: Around, run: Run[Any]) -> Callable[[Attempt | None, bool], object]:
+    """Returns the `hook` of a run's hold."""
+
+    def hook(attempt: Attempt | None, in_thread: bool) -> object:
+        if attempt and attempt.writer is run._execution.writer:  # a step of another run can have called `record`
+            return around(Scope(run, attempt.step, attempt.name, in_thread))
+        return around(Scope(run, None, None, in_thread))
+
+    return hook
