@@ -148,6 +148,7 @@ func TestMarksOfRequests(t *testing.T) {
 		"submit-fixed": {`"input":{"messages":[],` + edit + `}]}`, append(asFixedRoute, "Runlog-Client-Level", "15"), ""},
 		"record":       {`"holder":"h","input":{` + edit + `}]}`, asRoot, ""},
 		"job":          {asJob + saying("m"), asPage, independent},
+		"python-job":   {asJob + `"onBusy":"reject",` + saying("m"), append([]string{"User-Agent", "runlog-python"}, asRoot...), independent},
 		"fixed-onBusy": {asJob + saying("m"), asFixed, ""},
 	} {
 		h.must(200, "POST", "/v1/runs/"+thread+"-1/events", askRefund(thread, ""), asRoot...)

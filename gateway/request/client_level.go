@@ -20,3 +20,6 @@ func ClientLevel(r *http.Request) event.Level {
 	}
 	return event.Level(level)
 }
+
+// IsFromPython reports whether a request comes from the Python package of any release.
+func IsFromPython(r *http.Request) bool { return r.UserAgent() == "runlog-python" }

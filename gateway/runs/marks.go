@@ -58,17 +58,22 @@ func hasTrustedEdits(r *http.Request, cmd *event.CreateRun, onBusy string, input
 // Every package with submit sends its level.
 func mayBeOlderSubmit(r *http.Request, thread event.ThreadID, onBusy string, input []byte) bool {
 	level := request.ClientLevel(r)
-	rejects := onBusy == "reject" || onBusy == "" && access.FixesOnBusy(r, thread)
-	return level > 0 && level < event.LevelSnapshotOrder && rejects && gjson.GetBytes(input, "messages").Exists()
+	return level > 0 && level < event.LevelSnapshotOrder && rejectsIfBusy(r, thread, onBusy) && gjson.GetBytes(input, "messages").Exists()
 }
 
 // mayComeFromChat reports whether a request with newBranch has a form in which the packages of any release edit or regenerate
 // the first message of a chat:
 //
 //   - submit and chatTransport send onBusy as "interrupt" or "reject". They leave it out only if a grant fixes another value.
+//     Python has neither of them, and "reject" is the default of its ask.
 //   - chatResponse sends the onBusy of its app, and a message with the mark of the AI SDK.
 //   - All of them cancel the interrupts that they have found open.
 func mayComeFromChat(r *http.Request, thread event.ThreadID, onBusy string, input []byte) bool {
-	return onBusy == "interrupt" || onBusy == "reject" || onBusy == "" && access.FixesOnBusy(r, thread) ||
+	return onBusy == "interrupt" || rejectsIfBusy(r, thread, onBusy) && !request.IsFromPython(r) ||
 		gjson.GetBytes(input, "messages.#(metadata.ai-sdk)").Exists() || gjson.GetBytes(input, "resume.0").Exists()
+}
+
+// rejectsIfBusy reports whether a package has asked for "reject", or has left that out because a grant fixes another value.
+func rejectsIfBusy(r *http.Request, thread event.ThreadID, onBusy string) bool {
+	return onBusy == "reject" || onBusy == "" && access.FixesOnBusy(r, thread)
 }

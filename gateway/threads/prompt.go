@@ -72,7 +72,7 @@ func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
 // loses a document's URL and a picture's id when it converts a prompt for OpenAI Agents.
 func isOfJavaScript(r *http.Request) bool {
 	query := r.URL.Query()
-	return request.ClientLevel(r) == 0 && query.Has("known") && query.Has("attachmentMark") && r.UserAgent() != "runlog-python"
+	return request.ClientLevel(r) == 0 && query.Has("known") && query.Has("attachmentMark") && !request.IsFromPython(r)
 }
 
 // getPrompt is GET /v1/threads/{threadId}/prompt. It returns the conversation up to the question of a run, for a model.
