@@ -171,17 +171,17 @@ func (c *retryCmd) print(t *cli.Terminal, r retried) error {
 		text += "\n  passed " + cli.OneLine(string(id)) + ": send its message again, with a new key"
 	}
 	if r.Kept != nil {
-		text += "\n  " + keptLine(r.Kept)
+		text += "\n  " + keptLine(r.Kept, r.Retry)
 	}
 	_, err := fmt.Fprintln(t.Out, text)
 	return err
 }
 
 // keptLine names the failures that a retry keeps. A credential without write gets only their number.
-func keptLine(kept *event.StepNames) string {
+func keptLine(kept *event.StepNames, retry event.RunID) string {
 	line := "keeps " + cli.Plural(uint64(len(kept.Names)+kept.Omitted), "failure")
 	if len(kept.Names) > 0 {
 		line += " (" + cli.OneLine(strings.Join(kept.Names, ", ")) + ")"
 	}
-	return line + ": if the retry fails because of that, retry it with --retry-kept"
+	return line + ": if that ends the retry, run runlog retry " + cli.OneLine(string(retry)) + " --retry-kept"
 }

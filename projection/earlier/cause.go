@@ -63,7 +63,7 @@ func (s *scope) causes(e exception) (causes []*call) {
 func (s *scope) hiddenCause(e exception, insists bool) []*call {
 	return s.lastFailed(func(c *call) bool {
 		_, isTool := callOf(c.name)
-		wasSeen := c.failures[0].kind != cancel && !c.isCancelled() && !c.lostTo.hasSucceeded()
+		wasSeen := c.failures[0].kind != cancel && !c.isCancelled() && !c.isGivenUp()
 		return wasSeen && (insists || e.meant && !isTool && !ofPackage(c.name))
 	})
 }

@@ -11,7 +11,7 @@ import (
 //   - A later step has built on its failure: it was called after it, and it or a step inside it has finished.
 //   - The program has said that the step has lost a race. Python's run.race stores this. A cancel says it, too, if it came after
 //     the result of another step, and a further step has followed.
-//   - A wait that was called together with the step has come to its time first, and a further step has followed.
+//   - A wait has come to its time while the step was open, and a further step has followed.
 //
 // The records do not say which branch has called a step. So the last case is a guess. So is the first one, unless the step ran
 // alone and the next call came directly after it. Otherwise the later step can belong to another branch, or be the next item
@@ -37,6 +37,7 @@ type handling struct {
 	deadlines map[int]moment // the first wait that is over, by the number of results before its call
 	followed  map[*call]bool // a call came directly after the outcome of this step
 	parallel  map[*call]bool // this step has overlapped with another one
+	passed    []int          // the places at which waits were over and a call directly followed, in their order
 	stopped   map[*call]bool // another step was cancelled directly after the outcome of this one, or has lost to it
 }
 
@@ -57,6 +58,12 @@ func (s *scope) handling(causes []*call, note event.RetryNote) *handling {
 		}
 		h.stopped[c.lostTo], h.stopped[c.cancelledAfter] = true, true
 	}
+	for _, c := range s.outcomes {
+		if c.isOver() && h.followed[c] {
+			h.passed = append(h.passed, c.ended.place)
+		}
+	}
+	slices.Sort(h.passed)
 	return h
 }
 
@@ -87,13 +94,13 @@ func (h *handling) verdict(c *call) verdict {
 		return repeat
 	case c.inherited, c.result != nil && !c.failed():
 		return settled
-	case c.lostTo.hasSucceeded():
+	case c.isGivenUp():
 		return loser
 	case c.failed() && h.built.after(c.ended):
 		return h.ofBuiltOn(c)
 	case c.isCancelled():
 		return h.ofCancelled(c)
-	case h.note.ByCause && h.isOutrun(c):
+	case h.note.ByCause && h.isOutrun(c), h.note.ByCancel && h.hasMissedDeadline(c), c.lostTo.hasSucceeded():
 		return doubt
 	}
 	return repeat
@@ -133,4 +140,10 @@ func (h *handling) hasReactedTo(c *call) bool {
 func (h *handling) isOutrun(c *call) bool {
 	deadline, ok := h.deadlines[c.called.results]
 	return ok && c.ordered && !c.timer && h.last.after(deadline) && (c.open() || c.ended.place > deadline.place)
+}
+
+// hasMissedDeadline is like isOutrun for a step that began before or after the wait, such as the second step of a branch.
+func (h *handling) hasMissedDeadline(c *call) bool {
+	next, _ := slices.BinarySearch(h.passed, c.called.place)
+	return c.ordered && !c.timer && next < len(h.passed) && c.isOpenAt(moment{place: h.passed[next]})
 }

@@ -53,20 +53,22 @@ func TestAHandledFailureKeepsItsCancels(t *testing.T) {
 func TestFailuresThatStayByAGuess(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ failed, kept, open, withRetryKept string }{
-		"beside a sleep":             {"+a +b +c @t .t +d =d !a !b !c ^x<a", "b c", "", "+a +b +c @t .t +d =d"},
-		"beside two steps":           {"+a +b +c !b =c +d =d !a ^x<a", "b", "", "+a +b +c =c ?+d ?=d"},
-		"inside a step":              {"+o +o/a +o/b @o/t .o/t +o/d !o/a !o/b !o<o/a ^x<o", "o/b", "", "+o +o/a +o/b @o/t .o/t +o/d"},
-		"a loser in Go":              {"+a +b =a +c !c !b~a ^x<c", "b", "", "+a +b =a +c"},
-		"the cancels of a guess":     {"+b +c +e !b ~e:1 =c +d =d +a !a ^x<a", "b e", "", "+b +c +e =c ?+d ?=d ?+a"},
-		"a group with a fallback":    {"+a +b !a ~b:1 +c =c +d !d ^x<d", "a b", "", "+a +b ?+c ?=c ?+d"},
-		"the same in Go":             {"+a +b !a !b~a +c =c +d !d ^x<d", "a b", "", "+a +b ?+c ?=c ?+d"},
-		"a later timeout":            {"+a +b !a =b +c ~c:2 +d =d +e !e ^x<e", "a c", "", "+a +b =b ?+c ?+d ?=d ?+e"},
-		"a pool of workers":          {"+a +b !a +c !b +d =c =d +e !e ^x<e", "a b", "", "+a +b ?+c ?+d ?=c ?=d ?+e"},
-		"a fallback with a deadline": {"+a @t !a ~t:1 +b =b +c !c ^x<c", "", "", "+a @t !a ~t:1 +b =b +c"},
-		"a call beside a sleep":      {"+a +b @t .t +c !a ^x<a", "", "b", "+a +b @t .t +c"},
-		"a fallback is no guess":     {"+a !a +b =b +c !c ^x<c", "", "", "+a !a +b =b +c"},
-		"a tool is no guess":         {"+$ +b !$ =b +c =c +d !d ^x<d", "", "", "+$ +b !$ =b +c =c +d"},
-		"a stored race is neither":   {"+a +b @t .t #b>t +c !b !a ^x<a", "", "", "+a +b @t .t +c !b"},
+		"beside a sleep":              {"+a +b +c @t .t +d =d !a !b !c ^x<a", "b c", "", "+a +b +c @t .t +d =d"},
+		"beside two steps":            {"+a +b +c !b =c +d =d !a ^x<a", "b", "", "+a +b +c =c ?+d ?=d"},
+		"inside a step":               {"+o +o/a +o/b @o/t .o/t +o/d !o/a !o/b !o<o/a ^x<o", "o/b", "", "+o +o/a +o/b @o/t .o/t +o/d"},
+		"a loser in Go":               {"+a +b =a +c !c !b~a ^x<c", "b", "", "+a +b =a +c"},
+		"the cancels of a guess":      {"+b +c +e !b ~e:1 =c +d =d +a !a ^x<a", "b e", "", "+b +c +e =c ?+d ?=d ?+a"},
+		"a group with a fallback":     {"+a +b !a ~b:1 +c =c +d !d ^x<d", "a b", "", "+a +b ?+c ?=c ?+d"},
+		"the same in Go":              {"+a +b !a !b~a +c =c +d !d ^x<d", "a b", "", "+a +b ?+c ?=c ?+d"},
+		"a later timeout":             {"+a +b !a =b +c ~c:2 +d =d +e !e ^x<e", "a c", "", "+a +b =b ?+c ?+d ?=d ?+e"},
+		"a pool of workers":           {"+a +b !a +c !b +d =c =d +e !e ^x<e", "a b", "", "+a +b ?+c ?+d ?=c ?=d ?+e"},
+		"a fallback with a deadline":  {"+a @t !a ~t:1 +b =b +c !c ^x<c", "", "", "+a @t !a ~t:1 +b =b +c"},
+		"the second step of a racer":  {"+q @t =q +a .t +b =b !a +c:3 !c ^x<c", "a", "", "+q @t =q +a .t +b =b +c:3"},
+		"a task that has lost a race": {"+a +b =b #a>b? +c !a !c ^x<c", "a", "", "+a +b =b +c"},
+		"a call beside a sleep":       {"+a +b @t .t +c !a ^x<a", "", "b", "+a +b @t .t +c"},
+		"a fallback is no guess":      {"+a !a +b =b +c !c ^x<c", "", "", "+a !a +b =b +c"},
+		"a tool is no guess":          {"+$ +b !$ =b +c =c +d !d ^x<d", "", "", "+$ +b !$ =b +c =c +d"},
+		"a stored race is neither":    {"+a +b @t .t #b>t +c !b !a ^x<a", "", "", "+a +b @t .t +c !b"},
 	} {
 		log, chain, _ := failedRuns(presentRules, runsOf(c.failed)...)
 		plan, _, err := PlanRetry(log, chain, "next", presentRules)

@@ -15,7 +15,7 @@ import (
 // and @a begins a sleep. =a finishes the step, .a ends the sleep, !a fails the step, ~a cancels it, and *a fails one attempt
 // of it. -a could not store its result. ^text is the exception of the agent. <a,b after a failure names its causes. A ? before a word says that the record is
 // optional. $ is the name of a tool. ~a:1 cancels after one result. !a~b fails after its context was cancelled, with b as the last
-// outcome before that. #a>b says that a has lost a race to b.
+// outcome before that. #a>b says that a has lost a race to b, and #a>b? that the program can still await a.
 var recordForms = map[byte]string{
 	'+': `"begin":%q`, '>': `"begin":%q,"late":true`, '@': `"begin":%q,"until":1`, '=': `"step":%q,"value":1`, '.': `"step":%q,"value":null`,
 	'-': `"step":%q,"error":"e:%[1]s","code":"result_not_stored"`,
@@ -24,7 +24,8 @@ var recordForms = map[byte]string{
 
 func recordOf(word string) string {
 	if loser, winner, ok := strings.Cut(word[1:], ">"); ok {
-		return fmt.Sprintf(`{"lost":%q,"to":%q}`, loser, winner)
+		winner, awaitable := strings.CutSuffix(winner, "?")
+		return fmt.Sprintf(`{"lost":%q,"to":%q,"awaitable":%t}`, loser, winner, awaitable)
 	}
 	if name, before, ok := strings.Cut(word[1:], "~"); ok {
 		return fmt.Sprintf(`{"step":%q,"error":"context canceled","cancelledAfter":%q}`, name, before)

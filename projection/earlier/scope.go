@@ -20,12 +20,12 @@ type mark struct {
 	undoneAt, optionalAt int
 
 	// These are of a begin. A cancel has seen, too.
-	seen      int    // how many results its call had got, or -1 if it does not say
-	lostTo    string // the step whose result has ended a race that this step has lost
-	late      bool   // the function of its scope had thrown already
-	timer     bool   // the step waits until a time
-	once      bool   // the step must not run again. Older hosts do not say that
-	behindCut bool   // it only counts as an attempt
+	seen      int // how many results its call had got, or -1 if it does not say
+	loss      loss
+	late      bool // the function of its scope had thrown already
+	timer     bool // the step waits until a time
+	once      bool // the step must not run again. Older hosts do not say that
+	behindCut bool // it only counts as an attempt
 
 	// These are of an outcome.
 	null   bool      // its value is null
@@ -35,6 +35,12 @@ type mark struct {
 	// These are of a function that has failed after the cancel of its context.
 	cancelled      bool
 	cancelledAfter string // the last outcome that its scope had got at the cancel, or ""
+}
+
+// loss says that a step has lost a race.
+type loss struct {
+	winner    string // the step whose outcome has ended the race
+	awaitable bool   // the program can still wait for the loser
 }
 
 // parseMark returns nil if content has no form that a retry needs.
@@ -106,7 +112,8 @@ type call struct {
 	// These need [event.RetryNote.ByCancel].
 	cancel         *mark // the record that says that the program has cancelled it
 	cancelledAfter *call // the last outcome that the function had got then, or nil
-	lostTo         *call // as in its begin
+	lostTo         *call // the winner of its [loss]
+	awaitable      bool  // as in its loss
 }
 
 // maxNameBytes limits the work for one record. Steps with longer names count as steps of the agent.
@@ -115,7 +122,7 @@ const maxNameBytes = 4096
 // agentScope arranges the records of failed runs by their scopes.
 func agentScope(marks []*mark, note event.RetryNote) *scope {
 	agent := &scope{}
-	losses := map[*call]string{}
+	losses := map[*call]loss{}
 	for i, m := range marks {
 		path := agent.pathTo(m.name)
 		c := path[len(path)-1]
@@ -132,12 +139,12 @@ func agentScope(marks []*mark, note event.RetryNote) *scope {
 		} else {
 			c.take(m, i)
 		}
-		if note.ByCancel && m.lostTo != "" && !m.behindCut {
-			losses[c] = m.lostTo
+		if note.ByCancel && m.loss.winner != "" && !m.behindCut {
+			losses[c] = m.loss
 		}
 	}
-	for c, winner := range losses { // in any order: each step has its own
-		c.lostTo = c.in.byName[winner]
+	for c, l := range losses { // in any order: each step has its own
+		c.lostTo, c.awaitable = c.in.byName[l.winner], l.awaitable
 	}
 	return agent
 }
@@ -203,6 +210,9 @@ func (c *call) failed() bool { return len(c.failures) > 0 }
 
 // hasSucceeded reports whether the function has got a result from the step. c can be nil.
 func (c *call) hasSucceeded() bool { return c != nil && c.result != nil && !c.failed() }
+
+// isGivenUp reports whether the step has lost a race, and the program cannot get its outcome any more.
+func (c *call) isGivenUp() bool { return c.lostTo.hasSucceeded() && !c.awaitable }
 
 // isOver reports whether the step is a wait that has come to its time.
 func (c *call) isOver() bool { return c.timer && c.result != nil && c.result.empty }

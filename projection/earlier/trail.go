@@ -166,7 +166,7 @@ func (t *trail) take(r *Run, e event.Record) {
 			t.timeline.takenAt = t.timeline.now()
 		}
 		if loser := textOf(content, "lost"); loser != "" {
-			t.noteLoss(loser, textOf(content, "to"))
+			t.noteLoss(loser, loss{textOf(content, "to"), string(scan.Member(content, "awaitable")) == "true"})
 		}
 		if m := parseMark(r, content, e.Offset); m != nil {
 			t.pace.take(m, e)
@@ -209,10 +209,10 @@ func (t *trail) take(r *Run, e event.Record) {
 }
 
 // noteLoss notes in the last begin of a step that it has lost a race.
-func (t *trail) noteLoss(loser, winner string) {
+func (t *trail) noteLoss(loser string, l loss) {
 	for _, m := range slices.Backward(t.marks) {
 		if m.name == loser && m.begins() {
-			m.lostTo = winner
+			m.loss = l
 			return
 		}
 	}

@@ -74,6 +74,29 @@ async def test_a_retry_names_the_failures_that_it_keeps(stage: Stage) -> None:
         await asyncio.gather(log.cancel(keeps), log.cancel(repeats))
 
 
+async def test_a_retry_keeps_the_failure_of_a_task_that_has_lost_a_race(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> None:
+        shipping = asyncio.Event()
+
+        async def pay(_: runlog.Step) -> None:
+            await shipping.wait()
+            raise ValueError("declined")
+
+        async def ship(_: runlog.Step) -> None:
+            shipping.set()
+            await asyncio.gather(card, return_exceptions=True)
+            raise ValueError("down")
+
+        card = asyncio.ensure_future(run.step("card", pay))
+        await run.race(card, run.step("invoice", lambda _: "sent"))
+        await run.step("ship", ship)
+
+    async with runlog.Client(stage.cluster.urls) as log:
+        retry = await log.retry((await log.record(agent)).run_id)
+        assert getattr(retry, "kept_failures", ()) == ("card#1",)
+        await log.cancel(retry)
+
+
 async def test_a_forced_retry_names_the_runs_that_it_passes(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> None:
         raise ValueError("down")

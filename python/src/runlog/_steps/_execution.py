@@ -73,8 +73,8 @@ class Execution:
         self.inbox_lock = asyncio.Lock()
         self.racers: set[asyncio.Task[Any]] = set()
         """The tasks that races have started. They end with the run."""
-        self.racing_steps: dict[str, tuple[asyncio.Future[Any], ...]] = {}
-        """The open steps in the branches of races, with those branches."""
+        self.callers: dict[str, tuple[asyncio.Future[Any], ...]] = {}
+        """For each open step, its task and the branches of races around it. A step that has lost a race is left out."""
         self._stand_ins: list[tuple[object, Callable[[], Any]]] = []
         self._message_numbers = itertools.count(1)
         self._has_named_host = False

@@ -51,18 +51,20 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
         execution.writer.stream(step_record(record := {"step": name, "value": index, "dismissed": dismissed}))
         execution.journal.note_inner_outcome(record)
     if _has_returned(winner):
-        _store_losses(execution, {*own} - {winner})
+        _store_losses(execution, {*racers} - {winner}, own)
     return index, winner.result()
 
 
-def _store_losses(execution: Execution, losers: set[Racer]) -> None:
-    """Tells a retry which steps have lost. Nobody can await them any more, so their failures are not tried again."""
+def _store_losses(execution: Execution, losers: set[Racer], own: list[Racer]) -> None:
+    """Tells a retry which steps have lost. The program can still await its tasks, but not the `own` ones of a race."""
     order = execution.scopes.order()
     if not order.last_outcome or order.behind:
         return
-    for step, racers in execution.racing_steps.items():
-        if scope_of(step) == scope_of(order.last_outcome) and not losers.isdisjoint(racers):
-            execution.writer.stream(step_record({"lost": step, "to": order.last_outcome}))
+    for step, callers in [*execution.callers.items()]:
+        if scope_of(step) == scope_of(order.last_outcome) and (lost := losers.intersection(callers)):
+            del execution.callers[step]
+            awaitable = {"awaitable": True} if lost.isdisjoint(own) else {}
+            execution.writer.stream(step_record({"lost": step, "to": order.last_outcome, **awaitable}))
 
 
 def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:

@@ -11,6 +11,7 @@ from .._events import Json, step_record
 from .._records._earlier import EarlierStep, value_of
 from .._records._failures import error_of, failed_result
 from .._records._order import Order
+from .._runtime._agent_tasks import this_task
 from ._execution import Execution
 from ._inboxes import racers_around
 from ._wait import Abandoned
@@ -47,15 +48,14 @@ class Task(ABC):
             await progress.refuse(refusal)
         running = progress.begin_step(self.name, self._outer)
         execution.waits.begin_step(self.name, of_agent=not self._outer)
-        if racers := racers_around.get():
-            execution.racing_steps[self.name] = racers
+        execution.callers[self.name] = (*racers_around.get(), this_task())
         try:
             with execution.hold.probe.step(self.name, repeat=self._repeat, ordered=isinstance(self.order, Order)):
                 return await self._finish_or_note()
         except Abandoned:
             pass
         finally:
-            execution.racing_steps.pop(self.name, None)
+            execution.callers.pop(self.name, None)
             execution.waits.end_step(self.name, of_agent=not self._outer)
             progress.end(running)
         await progress.count_refusal()
