@@ -164,7 +164,14 @@ def read_returned(data: Any, agent: AnyAgent | None) -> Any:
 
 def _digest_of(data: Json) -> str:
     own = {name: part for name, part in data.items() if name not in ("messages", "resume")}  # the cluster adapts these
-    return hashlib.sha256(json.dumps(own, sort_keys=True).encode()).hexdigest()[:16]
+    return hashlib.sha256(json.dumps(_without_nulls(own), sort_keys=True).encode()).hexdigest()[:16]
+
+
+def _without_nulls(value: Any) -> Any:
+    """The cluster removes null from the fields that AG-UI defines."""
+    if isinstance(value, dict):
+        return {name: _without_nulls(part) for name, part in value.items() if part is not None}
+    return [*map(_without_nulls, value)] if isinstance(value, list) else value
 
 
 def _written(value: Any, place: str) -> Any:

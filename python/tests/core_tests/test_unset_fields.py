@@ -80,6 +80,7 @@ async def serving(stage: Stage, fn: Any, agent: Any, **options: Any) -> AsyncIte
         (Batch({7: (Address(), Address(city=None))}), Batch),
         ({Address(city="Oslo"), Address(zip="1"), Address(city=None, zip="2")}, set[Address]),
         (pydantic.RootModel[list[Address]]([Address()]), pydantic.RootModel[list[Address]]),
+        ({"a": Address(), "b": Address(city="Lima"), "c": None}, dict[str, Address | None]),
         ([None, Address(city="Lima")], list[Address | None]),
     ],
 )
@@ -120,6 +121,24 @@ async def test_ask_and_result(stage: Stage, typed: Any) -> None:
         assert given(await stage.log.result(run_id)) == GIVEN
     started, finished = await stage.events(run_id, "RUN_")
     assert started["input"] == finished["result"] == await stage.log.result(str(run_id)) == WHOLE
+
+
+async def test_fields_with_the_names_of_ag_ui(stage: Stage) -> None:
+    class Chatty(Update):
+        context: str | None = None
+        tools: list[str] | None = None
+
+    async def agent(run: runlog.Run[Chatty]) -> dict[str, Any]:
+        return given(run.input)
+
+    typed = runlog.TypedAgent(f"chatty-{uuid.uuid4()}", Chatty, dict[str, Any])
+    async with serving(stage, agent, typed):
+        assert await stage.log.result(await stage.ask(Chatty(note="new"), agent=typed)) == {"note": "new"}
+
+
+@pytest.mark.parametrize("other", [Address(), Address(city="Lima")])
+def test_the_description_has_no_key_of_a_mapping(other: Address) -> None:
+    assert "example" not in str(describe_unset({"ana@example.com": Address(), "bo@example.com": other}))
 
 
 @pytest.mark.parametrize("shows_result", [True, False])
@@ -175,7 +194,7 @@ async def test_a_deferred_child_its_copy_and_its_retry(stage: Stage, typed: Any)
 async def test_an_older_cluster_gets_a_deferred_child_without_them(
     stage: Stage, typed: Any, warned: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog._steps._wait_tasks.SNAPSHOT_ORDER", 1000)
+    monkeypatch.setattr("runlog._steps._wait_tasks.UNSET_FIELDS", 1000)
     await stage.turn(lambda run: run.defer("edit", UPDATE, agent=typed))
     [child] = [run async for run in stage.log.runs(agent=typed)]
     assert (await stage.events(child["runId"]))[0].keys() == {"type", "threadId", "runId", "input"}

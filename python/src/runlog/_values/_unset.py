@@ -3,9 +3,13 @@
 The description is a list of entries, and its last one is that of the whole value. An entry has the `unset` fields of a
 model. It names other entries by their indexes: in `members` by name, in `items` by position, or in `each` for all
 items. So equal parts share an entry.
+
+The keys of a mapping are user data, and lists of runs show the description. So `members` has their hashes, or `values`
+names one entry for all of them.
 """
 
 import dataclasses
+import hashlib
 from collections import deque
 from collections.abc import Collection, Mapping
 from typing import Any
@@ -28,8 +32,13 @@ def describe_unset(value: Any) -> list[Json]:
         entry: Json = {}
         if is_model(type(part)) and (unset := sorted(_optional_fields(part) - part.model_fields_set)):
             entry["unset"] = unset
-        if members := {name: at for name, one in _members_of(part).items() if (at := add(one)) is not None}:
-            entry["members"] = members
+        members = {name: add(one) for name, one in _members_of(part).items()}
+        if (distinct := {*members.values()}) - {None}:
+            if isinstance(part, Mapping) and len(distinct) == 1:
+                entry["values"] = distinct.pop()
+            else:
+                key_of = _hash_of if isinstance(part, Mapping) else str
+                entry["members"] = {key_of(name): at for name, at in members.items() if at is not None}
         if (distinct := set(items := [*map(add, _items_of(part))])) - {None}:
             entry |= {"each": items[0]} if len(distinct) == 1 else {"items": items}
         if not entry:
@@ -58,7 +67,8 @@ def restore_unset(value: Any, entries: Any, *, without: Collection[str] = ()) ->
         if is_model(type(part)) and isinstance(unset := entry.get("unset"), list):
             part.model_fields_set.difference_update(_optional_fields(part).intersection(applying, map(str, unset)))
         for name in applying:
-            restore(members[name], next((described[one] for one in names[name] if one in described), None))
+            keys = (key for one in names[name] for key in (one, _hash_of(one)))
+            restore(members[name], next((described[key] for key in keys if key in described), entry.get("values")))
         items = _items_of(part)
         places = entry["items"] if isinstance(entry.get("items"), list) else [entry.get("each")] * len(items)
         for item, place in zip(items, places, strict=False):
@@ -73,6 +83,10 @@ def can_have_unset(value: Any) -> bool:
     if is_model(type(value)) and _optional_fields(value):
         return True
     return any(map(can_have_unset, (*_members_of(value).values(), *_items_of(value))))
+
+
+def _hash_of(key: str) -> str:
+    return hashlib.sha256(key.encode(errors="backslashreplace")).hexdigest()[:12]
 
 
 def _optional_fields(model: Any) -> set[str]:
