@@ -950,8 +950,8 @@ class Client:
 
     def _host(self, shows_result: bool, session: Session | None = None) -> Host:
         of, takeovers = session or self._session, self._max_takeovers
-        host = Host(of.nodes, of.appends, of.leases, of.levels, of.skips, takeovers, shows_result, self._tenant)
-        return dataclasses.replace(host, around=self._around, global_hooks=self._global_hooks)
+        parts = (of.nodes, of.appends, of.leases, of.levels, of.skips)
+        return Host(*parts, takeovers, shows_result, self._tenant, self._around, self._global_hooks)
 
     @property
     def _session(self) -> Session:

@@ -69,6 +69,8 @@ class Attempt:
         """Whether the function has returned or raised."""
         self.has_output = False
         """Whether the user's code has returned to an integration. A later exception must not make it run again."""
+        self.is_in_hook_exit = False
+        """Whether the function has returned, and only the hook `around` goes on. Then the attempt cannot time out."""
         self.raised = False
         """Whether the function has raised."""
         self.is_detached = False

@@ -15,6 +15,8 @@ import pytest
 import ledger
 import runlog
 from cluster import REPOSITORY
+from runlog._holding._leases import Hold
+from runlog._records._order import let_code_run
 from stage import DAY, Stage
 
 label: contextvars.ContextVar[str | None] = contextvars.ContextVar("label", default=None)
@@ -149,6 +151,50 @@ async def test_an_async_hook_works_only_in_tasks(stage: Stage) -> None:
 
     assert (await record(stage, around, agent)).status == "completed"
     assert ledger.entries() == ["enter None", "enter pay#1", "pay", "exit pay#1", "exit None"]
+
+
+async def test_an_async_hook_lets_asyncio_resolve_names(stage: Stage) -> None:
+    @asynccontextmanager
+    async def around(_: runlog.Scope) -> AsyncIterator[None]:
+        yield
+
+    async def resolve(_: runlog.Step) -> bool:
+        return bool(await asyncio.get_running_loop().getaddrinfo("localhost", 80))
+
+    assert (await record(stage, around, lambda run: run.step("resolve", resolve))).result is True
+
+
+@pytest.mark.parametrize("fn", [pays, pays_blocking])
+async def test_a_step_that_has_returned_does_not_time_out_in_the_exit(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch, fn: Any
+) -> None:
+    loop, timers, later = asyncio.get_running_loop(), [], Hold.later
+
+    def noting_later(hold: Hold, seconds: float, callback: Any) -> Any:
+        if seconds == DAY:
+            timers.append(callback)
+        return later(hold, seconds, callback)
+
+    async def pass_the_day() -> None:
+        timers.pop()()
+        await let_code_run()
+
+    @contextmanager
+    def in_thread() -> Iterator[None]:
+        yield
+        asyncio.run_coroutine_threadsafe(pass_the_day(), loop).result()
+
+    @asynccontextmanager
+    async def in_task() -> AsyncIterator[None]:
+        yield
+        await pass_the_day()
+
+    def around(scope: runlog.Scope) -> Any:
+        return nullcontext() if not scope.step else in_thread() if scope.in_thread else in_task()
+
+    monkeypatch.setattr(Hold, "later", noting_later)
+    outcome = await record(stage, around, lambda run: run.step("pay", fn, timeout=DAY))
+    assert (outcome.result, ledger.entries(), timers) == ("paid", ["pay"], [])
 
 
 async def test_a_cancel_during_the_exit_stays_a_cancel(stage: Stage) -> None:

@@ -1,9 +1,12 @@
 """The threads behind asyncio.to_thread."""
 
 import asyncio
+import contextlib
 import contextvars
 import gc
 import multiprocessing
+import subprocess
+import sys
 import threading
 import weakref
 
@@ -11,6 +14,7 @@ import pytest
 
 import ledger
 import runlog
+from cluster import REPOSITORY
 from runlog._runtime import _threads
 from stage import Stage, until
 
@@ -94,3 +98,43 @@ async def test_a_fork_has_its_own_threads_and_the_exit_waits_for_jobs(stage: Sta
     process = stage.spawn(forks_and_leaves_a_job, await stage.ask())
     assert (await asyncio.to_thread(process.communicate, timeout=300))[0] == "completed\n"
     assert ledger.entries() == ["finished"]
+
+
+async def test_a_step_leaves_no_event_loop_in_its_thread(stage: Stage) -> None:
+    def in_own_loop(_: runlog.Step) -> int:
+        try:
+            loop = asyncio.get_event_loop()
+        except RuntimeError:
+            asyncio.set_event_loop(loop := asyncio.new_event_loop())
+        with contextlib.closing(loop):
+            return loop.run_until_complete(asyncio.sleep(0, 1))
+
+    async def agent(run: runlog.Run) -> list[int]:
+        return [await run.step("one", in_own_loop), await run.step("two", in_own_loop)]
+
+    assert (await stage.turn(agent)).result == [1, 1]
+
+
+FORK_IN_A_STEP = """
+import asyncio, os, sys, runlog
+from runlog._runtime import _threads
+
+_threads._IDLE_TIME = 86400
+
+def fork(step):
+    if (child := os.fork()) == 0:
+        sys.exit(0)
+    return os.waitpid(child, 0)[0] == child
+
+async def main():
+    async with runlog.Client(sys.argv[1:]) as log:
+        print((await log.record(lambda run: run.step("fork", fork))).result)
+
+asyncio.run(main())
+"""
+
+
+async def test_the_fork_of_a_step_ends_with_its_function(stage: Stage) -> None:
+    command = [sys.executable, "-c", FORK_IN_A_STEP, *stage.cluster.urls]
+    folder = REPOSITORY / "python/src"
+    assert await asyncio.to_thread(subprocess.check_output, command, cwd=folder, text=True, timeout=120) == "True\n"

@@ -26,7 +26,13 @@ async def call(fn: Callable[[Step], Any], step: Step) -> Any:
     attempt = step._work
     if inspect.iscoroutinefunction(fn):
         return await hooked_in_task(attempt.writer.hold, attempt, lambda: _value_of(fn(step)))
-    value = await in_thread(lambda: fn(step))
+
+    def call_in_thread() -> Any:
+        value = fn(step)
+        attempt.is_in_hook_exit = attempt.writer.hold.hook is not None and not inspect.isawaitable(value)
+        return value
+
+    value = await in_thread(call_in_thread)
     if not inspect.isawaitable(value):
         return value
     try:
@@ -119,7 +125,12 @@ async def _wait(
 ) -> asyncio.CancelledError | None:
     """Waits until the task is done or its time is over. It passes a cancel on, and returns it."""
     time_is_over: asyncio.Future[None] = hold.loop.create_future()
-    timers = [] if timeout is None else [hold.later(timeout, time_is_over.cancel)]
+
+    def time_out() -> None:
+        if not attempt.is_in_hook_exit:
+            time_is_over.cancel()
+
+    timers = [] if timeout is None else [hold.later(timeout, time_out)]
     cancel = None
     while not (task.done() or time_is_over.done() or attempt.is_cut_off):
         if error := await cancel_during(asyncio.wait([task, time_is_over], return_when=asyncio.FIRST_COMPLETED)):

@@ -14,12 +14,17 @@ from ._exits import is_accident
 T = TypeVar("T")
 
 
-def hooked_in_thread(hold: Hold | None, attempt: Attempt | None, work: Callable[[], T]) -> T:
-    """Calls a function inside the hook of a run."""
+def hooked_in_thread(hold: Hold | None, attempt: Attempt | None, work: Callable[[], T], *, is_job: bool = False) -> T:
+    """Calls a function inside the hook of a run.
+
+    A job of the loop's executor runs without a hook that is only async, because asyncio resolves host names there.
+    """
     if not hold or not hold.hook:
         return work()
     manager = hold.hook(attempt, True)
     if not isinstance(manager, AbstractContextManager):
+        if is_job and isinstance(manager, AbstractAsyncContextManager):
+            return work()
         wanted = "a synchronous context manager if scope.in_thread is true"
         raise TypeError(f"around must return {wanted}, not {type(manager).__name__}")
     manager.__enter__()
@@ -49,10 +54,14 @@ async def hooked_in_task(hold: Hold, attempt: Attempt | None, work: Callable[[],
         raise TypeError(f"around must return a context manager, not {type(manager).__name__}")
     raised = None
     try:
-        return await work()
+        value = await work()
     except BaseException as error:
         raised = error
         raise
+    else:
+        if attempt:
+            attempt.is_in_hook_exit = True
+        return value
     finally:
         before = cancels()
         try:

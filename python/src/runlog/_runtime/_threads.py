@@ -63,6 +63,7 @@ async def in_thread(work: Callable[[], T]) -> T:
             error = raised
         except BaseException as raised:  # signals reach only the main thread
             error = Exited(raised)
+        asyncio.set_event_loop(None)  # the function may have set a loop and closed it
         return report  # so the next step finds this thread
 
     def report() -> None:
@@ -126,7 +127,7 @@ def watch_threads() -> None:
             return _counted(hold, outside_runs().run(submit, pool, functools.partial(_with_origin, context, work)))
         if (attempt := context.get(current_attempt)) and attempt.returned:
             attempt = None
-        work = functools.partial(hooked_in_thread, hold, attempt, work)
+        work = functools.partial(hooked_in_thread, hold, attempt, work, is_job=True)
         job = functools.partial(Context().run, _with_origin, context, work)  # no variable lasts until the next job
         own_pool = _pools.setdefault(attempt or hold, _Pool(pool._max_workers))
         return _counted(hold, own_pool.submit(_Job(hold, attempt), job))
@@ -229,7 +230,8 @@ def _idle_thread() -> SimpleQueue[_Work]:
 
 
 def _serve(queue: SimpleQueue[_Work]) -> None:
-    while True:
+    process = os.getpid()
+    while os.getpid() == process:  # if the work has forked, the child ends with this thread
         try:
             _do(queue.get(timeout=_IDLE_TIME), queue)
         except Empty:
