@@ -16,7 +16,7 @@ import (
 // Refusals: [event.ErrNotRetryable], [event.ErrRunNotFound], [event.ErrRunDeleted]. Until all nodes support retries, the
 // error is [ErrUpgradePending].
 func (c *Client) Retry(ctx context.Context, id event.RunID) (CreatedRun, error) {
-	return c.sendRetry(ctx, id, event.LevelRetries, "a retry", nil)
+	return sendRetry(ctx, c, id, event.LevelRetries, "a retry", nil)
 }
 
 // ForceRetry is like [Client.Retry]. It also accepts a run whose earlier work may have been undone: by a step that began
@@ -24,7 +24,7 @@ func (c *Client) Retry(ctx context.Context, id event.RunID) (CreatedRun, error) 
 //
 // It passes later runs that have ended without a step, a child, a tool call or a reply: see [CreatedRun.PassedRunIDs].
 func (c *Client) ForceRetry(ctx context.Context, id event.RunID) (CreatedRun, error) {
-	return c.sendRetry(ctx, id, event.LevelEndings, "a forced retry", []byte(`{"force":true}`))
+	return sendRetry(ctx, c, id, event.LevelEndings, "a forced retry", []byte(`{"force":true}`))
 }
 
 // RetryFrom is like [Client.Retry], but also runs the top-level step from again, and all that came after it. from is the
@@ -35,7 +35,7 @@ func (c *Client) RetryFrom(ctx context.Context, id event.RunID, from string, for
 	if err != nil {
 		return CreatedRun{}, err
 	}
-	return c.sendRetry(ctx, id, event.LevelLifetimes, "a retry from a step", body)
+	return sendRetry(ctx, c, id, event.LevelLifetimes, "a retry from a step", body)
 }
 
 // RetryKept is like [Client.Retry], but also tries the failures again that [CreatedRun.KeptFailures] would name. The log cannot
@@ -43,10 +43,10 @@ func (c *Client) RetryFrom(ctx context.Context, id event.RunID, from string, for
 // replaced it. force is as in [Client.ForceRetry]. The credential also needs the verb write.
 func (c *Client) RetryKept(ctx context.Context, id event.RunID, force bool) (CreatedRun, error) {
 	body := fmt.Appendf(nil, `{"retryKept":true,"force":%t}`, force)
-	return c.sendRetry(ctx, id, event.LevelCancelCauses, "a retry of kept failures", body)
+	return sendRetry(ctx, c, id, event.LevelCancelCauses, "a retry of kept failures", body)
 }
 
-func (c *Client) sendRetry(ctx context.Context, id event.RunID, level event.Level, feature string, body []byte) (CreatedRun, error) {
+func sendRetry(ctx context.Context, c *Client, id event.RunID, level event.Level, feature string, body []byte) (CreatedRun, error) {
 	var run CreatedRun
 	a, err := c.doSince(ctx, level, feature, &call{method: http.MethodPost, path: runPath(id, "/retry"), body: body, repeatable: true})
 	if err == nil {
