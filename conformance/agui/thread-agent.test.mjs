@@ -164,6 +164,22 @@ for (const by of ["cancel", "abortRun"]) {
   });
 }
 
+test("a message that is cancelled before its tab follows the thread ends its call", async (t) => {
+  const { proceed } = serve(t, "unseen");
+  const [first, second] = [tab("unseen"), tab("unseen")];
+  const answered = ask(first, "slow");
+  await shows(first, "slow|re:");
+  const follow = second.log.follow.bind(second.log);
+  second.log.follow = async function* (...request) {
+    await first.log.cancel((await first.log.thread("unseen")).queued[0].runId);
+    yield* follow(...request);
+  };
+  await ask(second, "refund");
+  assert.deepEqual(second.messages, []);
+  proceed();
+  await answered;
+});
+
 test("the next host finishes the answer", async (t) => {
   const { close } = serve(t, "moved");
   const first = tab("moved");

@@ -1,7 +1,12 @@
 import { HttpAgent } from "@ag-ui/client";
 import { wrong } from "../options/checks.js";
+import { pause } from "../platform/pause.js";
+import { abortWith } from "../platform/signals.js";
 /** @import { AgentConfig, Message, RunAgentInput } from "@ag-ui/client" */
 /** @import { PageClient } from "../../page.js" */
+
+/** How often a queued run is read, in addition to the events of its thread. */
+const queuePollMs = 3000;
 
 /** ag-ui.d.ts describes ThreadAgent. It has no `#private` members, because AG-UI makes a clone without calling the constructor. */
 export class ThreadAgent extends HttpAgent {
@@ -85,10 +90,32 @@ function eventsOf({ maxEnforcedEntries }, input, respond) {
 async function waitForTurn(log, threadId, runId, signal) {
   const { cursor, queued, runs } = await log.thread(threadId, { signal }), isOwn = (/** @type {{ runId: string }} */ run) => run.runId === runId;
   if (!queued?.some(isOwn)) return runs.find(isOwn);
-  for await (const { event } of log.follow(threadId, { after: cursor, signal })) {
-    if (!event.type.startsWith("RUN_") && event.name !== "runlog.queued") continue;
-    const run = await log.run(runId, { signal });
-    if (run?.wait?.for !== "thread") return run;
+  const over = new AbortController();
+  const forget = abortWith(signal, over);
+  const read = () => log.run(runId, { signal: over.signal });
+
+  async function watch() {
+    for await (const { event } of log.follow(threadId, { after: cursor, signal: over.signal })) {
+      if (!event.type.startsWith("RUN_") && event.name !== "runlog.queued") continue;
+      const run = await read();
+      if (run?.wait?.for !== "thread") return run;
+    }
+  }
+
+  // A stream does not report a queue that has become empty before the stream began, or while it reconnected.
+  async function poll() {
+    for (;;) {
+      await pause(queuePollMs, over.signal);
+      const run = await read();
+      if (run?.wait?.for !== "thread") return run;
+    }
+  }
+
+  try {
+    return await Promise.race([watch(), poll()]);
+  } finally {
+    forget();
+    over.abort();
   }
 }
 
