@@ -24,7 +24,7 @@ async def test_an_error_names_the_option_that_was_meant(stage: Stage) -> None:
     await refused("Use priority$", log.ask, {}, priorty="high")
     await refused("Use max$", log.ask, {}, limit={"key": "k", "concurrency": 1})
     await refused("Use agent$", log.serve, print, name="support")
-    await refused("It has run_id, force, from_step$", log.retry, "r", color="red")
+    await refused("It has run_id, force, from_step, retry_kept$", log.retry, "r", color="red")
     await refused("True or False", log.retry, "r", force="false")
     await refused("Use lease, in seconds$", runlog.Client, stage.cluster.urls, lease_ms=5000)
     await refused("Use thread$", log.ticket, [{"may": ["read"], "thread_id": "t"}])

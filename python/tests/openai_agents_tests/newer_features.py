@@ -151,7 +151,7 @@ def session_that_reads_the_context(world: World) -> Agent[Any]:
 PERSISTENT: Any = {"experimental": {"persistent": {"deadline": "24h"}}}
 
 
-@feature(Row("persistent reasoning", note="the host warns, because `invoke` cannot continue after the deadline"))
+@feature(Row("persistent reasoning", note="the host warns, because `invoke` returns no output after the deadline"))
 def persistent_reasoning(world: World) -> Agent[Any]:
     script: Any = {"Go": Say("I pay NONCE", (("pay", {}),), has_deadline=True)}
     return world.agent("desk", script, tools=[tool(world, "pay")], model_settings=ModelSettings(reasoning=PERSISTENT))
