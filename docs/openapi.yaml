@@ -2692,7 +2692,7 @@ components:
           schema:
             allOf:
               - $ref: "#/components/schemas/Run"
-              - {type: object, required: [created], properties: {created: {type: boolean}, passedRunIds: {type: array, items: {type: string}, description: "The later runs that a forced retry has passed. Send their messages again."}, keptFailures: {type: object, required: [names, omitted], description: "The failed steps that a retry keeps by a guess. Only writers get names, up to 100. omitted counts the others.", properties: {names: {type: array, items: {type: string}}, omitted: {type: integer}}}, skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}}}
+              - {type: object, required: [created], properties: {created: {type: boolean}, passedRunIds: {type: array, items: {type: string}, description: "The later runs that a forced retry has passed. Send their messages again."}, keptFailures: {type: object, required: [names, omitted], description: "The failed steps that a retry keeps by a guess. Only writers get names, up to 100. omitted counts the others.", properties: {names: {type: array, items: {type: string}}, omitted: {type: integer, format: int64}}}, skippedMs: {type: integer, format: int64, description: "Only at a temporary node: the sum of its skips when the lease began."}}}
     Schedule:
       description: The schedule.
       content:

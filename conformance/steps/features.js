@@ -35,7 +35,11 @@ export const features = [
     takeoverMs: { python: "Client.__init__.takeover" },
   }],
   ["log.ask", "Client.ask", "client.Client.CreateRun client.NewRun", { key: { go: "IdempotencyKey" } }],
-  ["log.retry", "Client.retry", "client.Client.Retry", { force: { go: "client.Client.ForceRetry" }, from: { python: "from_step", go: "client.Client.RetryFrom" } }],
+  ["log.retry", "Client.retry", "client.Client.Retry", {
+    force: { go: "client.Client.ForceRetry" },
+    from: { python: "from_step", go: "client.Client.RetryFrom" },
+    retryKept: { go: "client.Client.RetryKept" },
+  }],
   ["log.serve", "Client.serve", "steps.Host.Serve steps.Host steps.Config", { onTakeover: { python: emits, go: "client.Handle.Replay" } }],
   ["log.handler", "Client.handler", instead("steps.Host.Serve steps.Host.Idle steps.Config.Drain", "a timer closes `Drain`, and `Serve` returns when the process may be frozen"), {
     onTakeover: { python: emits },
