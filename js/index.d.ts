@@ -733,7 +733,7 @@ export interface CheckOptions<Name = string> {
 }
 
 export interface Checked {
-  /** The number of runs. */
+  /** The number of runs whose records were compared with the code. */
   checked: number;
   /** The runs that the code cannot continue. `step` is the first recorded step that it does not call, such as `charge#1`. */
   diverged: Array<{ runId: string; step: string; message: string }>;
@@ -744,6 +744,8 @@ export interface Checked {
   reordered?: Array<{ runId: string; step: string; message: string }>;
   /** The number of open runs that `agent`, `prefix` and `max` do not select. It is absent if there are none. */
   leftOut?: number;
+  /** The number of selected runs with nothing to compare, such as those without a step. It is absent if there are none. */
+  skipped?: number;
 }
 
 export type Source<E extends AgentEvent = AgentEvent> = AsyncIterable<E> | Iterable<E> | ReadableStream<E>;

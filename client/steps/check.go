@@ -26,10 +26,12 @@ type CheckOptions struct {
 
 // CheckResult is what [Check] has found.
 type CheckResult struct {
-	Checked  int           // the number of runs
+	Checked  int           // the number of runs whose records were compared with the code
 	Diverged []DivergedRun // the oldest first
 	// LeftOut is the number of open runs that the options do not select. If Checked is 0, the name of the agent may be wrong.
 	LeftOut int
+	// Skipped is the number of selected runs with nothing to compare, such as those without a step.
+	Skipped int
 }
 
 // DivergedRun is a run that the checked code cannot continue.
@@ -38,6 +40,12 @@ type DivergedRun struct {
 	// Step is the first recorded step that the code does not call, such as "charge#1".
 	Step    string
 	Message string
+}
+
+// checkVerdict is the result for one run.
+type checkVerdict struct {
+	compared bool
+	diverged DivergedRun // empty if the agent makes all recorded calls
 }
 
 const (
@@ -69,7 +77,7 @@ func Check(ctx context.Context, c *client.Client, agent Agent, o CheckOptions) (
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var result CheckResult
-	var verdicts []*DivergedRun
+	var verdicts []*checkVerdict
 	var replays sync.WaitGroup
 	lanes := make(chan struct{}, checkLanes)
 	for run, err := range c.Runs(ctx, event.RunQuery{Status: event.StatusRunning, Ascending: true}) {
@@ -82,7 +90,7 @@ func Check(ctx context.Context, c *client.Client, agent Agent, o CheckOptions) (
 			continue
 		}
 		lanes <- struct{}{}
-		verdict, free := new(DivergedRun), sync.OnceFunc(func() { <-lanes })
+		verdict, free := new(checkVerdict), sync.OnceFunc(func() { <-lanes })
 		replays.Go(func() {
 			defer free()
 			var err error
@@ -95,10 +103,14 @@ func Check(ctx context.Context, c *client.Client, agent Agent, o CheckOptions) (
 	if replays.Wait(); ctx.Err() != nil {
 		return CheckResult{}, context.Cause(ctx)
 	}
-	result.Checked = len(verdicts)
 	for _, v := range verdicts {
-		if v.Step != "" {
-			result.Diverged = append(result.Diverged, *v)
+		if !v.compared {
+			result.Skipped++
+			continue
+		}
+		result.Checked++
+		if v.diverged.Step != "" {
+			result.Diverged = append(result.Diverged, v.diverged)
 		}
 	}
 	return result, nil
@@ -108,10 +120,10 @@ func (o CheckOptions) selects(run event.Run) bool {
 	return run.Agent == o.Agent && (strings.HasPrefix(string(run.RunID), o.Prefix) || strings.HasPrefix(string(run.ThreadID), o.Prefix))
 }
 
-// replay calls the agent as the next host of a run would. The result is empty if the agent makes all recorded calls.
-func replay(host context.Context, c *client.Client, config Config, agent Agent, run event.Run, freeLane func()) (DivergedRun, error) {
+// replay calls the agent as the next host of a run would.
+func replay(host context.Context, c *client.Client, config Config, agent Agent, run event.Run, freeLane func()) (checkVerdict, error) {
 	if run.Tail == 0 {
-		return DivergedRun{}, nil
+		return checkVerdict{}, nil
 	}
 	// The run can have grown since the list. Nothing open needs a withdrawal.
 	run.Epoch, run.Tail, run.Lease, run.Open, run.Wait = run.Epoch+1, max(run.Tail, 2), &event.Lease{}, &event.Open{}, nil
@@ -122,11 +134,11 @@ func replay(host context.Context, c *client.Client, config Config, agent Agent, 
 	limit := time.AfterFunc(checkWithin, func() { stop(errTooSlow) })
 	defer limit.Stop()
 	if err := x.prepare(); err != nil {
-		return DivergedRun{}, err
+		return checkVerdict{}, err
 	}
 	root := newScope(x, nil, "", source{runID: firstRun(run)})
 	if !root.continued {
-		return DivergedRun{}, nil
+		return checkVerdict{}, nil
 	}
 	limit.Reset(checkWithin)
 	defer time.AfterFunc(laneFor, freeLane).Stop()
@@ -139,13 +151,13 @@ func replay(host context.Context, c *client.Client, config Config, agent Agent, 
 	}))
 	missing, made := root.order.next()
 	if made == nil {
-		return DivergedRun{}, nil
+		return checkVerdict{compared: true}, nil
 	}
 	message, err := x.explain(missing.name, err)
 	if err != nil {
-		return DivergedRun{}, err
+		return checkVerdict{}, err
 	}
-	return DivergedRun{run.RunID, missing.name, message}, nil
+	return checkVerdict{compared: true, diverged: DivergedRun{run.RunID, missing.name, message}}, nil
 }
 
 // explain says why a checked agent has ended without the call of a step. An error means that the cluster can be the reason.

@@ -76,7 +76,12 @@ describe("check", { concurrency: true }, () => {
 
   it("selects runs", async () => {
     const counts = await Promise.all([{ prefix: "a:" }, { max: 1 }, { agent: "other" }, { agent: undefined }].map((options) => divergedOf(old, options)));
-    assert.deepEqual(counts.map(({ checked }) => checked), [2, 1, 1, 0]);
+    assert.deepEqual(counts.map(({ checked }) => checked), [2, 1, 0, 0]);
+  });
+
+  it("does not count a run without steps as checked", async () => {
+    const { checked, skipped } = await cluster.log.check(old, { agent: "other" });
+    assert.deepEqual({ checked, skipped }, { checked: 0, skipped: 1 });
   });
 
   it("stops at its signal", () => assert.rejects(cluster.log.check(shop(() => new Promise(() => {})), { agent: "shop", signal: AbortSignal.timeout(50) }), { name: "TimeoutError" }));

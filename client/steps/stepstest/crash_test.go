@@ -281,6 +281,19 @@ func TestCheckOfManyRuns(t *testing.T) {
 	}
 }
 
+func TestCheckSkipsARunWithoutSteps(t *testing.T) {
+	t.Parallel()
+	c := stepstest.NewCluster(t)
+	if _, err := c.Client.CreateRun(t.Context(), client.NewRun{RunID: "new", Input: []byte("{}")}); err != nil {
+		t.Fatal(err)
+	}
+	agent := func(ctx context.Context, _ event.Run) error { return do(ctx, "work", nothing) }
+	got, err := steps.Check(t.Context(), c.Client, agent, steps.CheckOptions{})
+	if err != nil || got.Checked != 0 || got.Skipped != 1 {
+		t.Errorf("%d runs are checked and %d skipped, want 0 and 1: %v", got.Checked, got.Skipped, err)
+	}
+}
+
 func TestStatusAndMetadata(t *testing.T) {
 	t.Parallel()
 	newAgent := func(stepstest.Effect) steps.Agent {

@@ -69,7 +69,14 @@ export async function check(log, agent, options) {
     const agentName = example.agent ? `the agent "${example.agent}"` : "no agent";
     console.warn(`runlog: check has left out all ${leftOut} open runs. The oldest has ${agentName}. The options agent and prefix select the runs.`);
   }
-  return { checked: verdicts.length, diverged, ...(reordered.length > 0 && { reordered }), ...(leftOut > 0 && { leftOut }) };
+  const skipped = verdicts.length - found.length;
+  return {
+    checked: found.length,
+    diverged,
+    ...(reordered.length > 0 && { reordered }),
+    ...(leftOut > 0 && { leftOut }),
+    ...(skipped > 0 && { skipped }),
+  };
 }
 
 /**
@@ -92,7 +99,7 @@ async function* openRuns(log, { agent, prefix, max, signal }, onLeftOut) {
 }
 
 /**
- * replay returns why an agent must not continue a run. It rejects if the cluster does not give the run.
+ * replay returns why an agent must not continue a run, or undefined if it skips the run. It rejects if the cluster does not give the run.
  * @param {Client} log
  * @param {(context: any) => unknown} agent
  * @param {RunInfo} run
