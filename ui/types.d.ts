@@ -177,6 +177,7 @@ export interface Message {
   id: string;
   role: string;
   name?: string;
+  subagentRunId?: string;
   content?: string | Part[] | object | null;
   toolCalls?: { id: string; function: { name: string; arguments: string } }[];
   toolCallId?: string;

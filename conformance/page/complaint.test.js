@@ -172,3 +172,22 @@ test("a failed model call is one step, and names have no hashes", async () => {
     "model", "model", "call:search", "agent:Critic:1:model", "steer", `order${hash}`, "model failed", "model failed 3 attempts", "model failed",
   ]);
 });
+
+test("a model call of a graph has the name of its node, and a message that of its subagent", async () => {
+  const nodes = ["model", "write_report", "research|<b>sum%2Fup", ""];
+  const steps = [...nodes.map((node, n) => `%graph:models#1/${node}#1/model#${n + 1}`), "%graph:models#1/model#5"];
+  const records = steps.flatMap((step) => [{ begin: step }, { step, value: null }]);
+  const run = await Writer.create("graph");
+  await run.add(
+    ...records.map((event) => ({ type: "RAW", source: "runlog.record", event })),
+    { type: "TEXT_MESSAGE_CHUNK", messageId: "note", delta: "Tides follow the moon.", subagentRunId: "research-7" },
+    { type: "RUN_FINISHED" },
+  );
+  await applied();
+  const { page } = await open("/ui/runs/graph?tab=steps");
+  const names = page.locator("li[data-step] .what");
+  await names.first().waitFor();
+  const expected = ["model", "model: write_report", "model: research › <b>sum/up", "model", "model"];
+  assert.deepEqual(await names.allTextContents(), expected);
+  assert.equal(await page.locator('[data-message-id="note"] .who').textContent(), "assistant in subagent research-7");
+});

@@ -103,13 +103,24 @@ const hashes = [
 export const withoutHashes = (name) => hashes.reduce((rest, hash) => rest.replace(hash, ""), name);
 
 /**
+ * Returns the node of LangGraph that has made a model call, behind the nodes of its outer graphs.
+ * @param {string} name of the call's step
+ */
+function nodeOf(name) {
+  const escaped = name.match(/^%graph:models#1\/([^/]*)#1\/model#/)?.[1] ?? "";
+  return escaped.replace(/%(25|2F|23)/g, decodeURIComponent).replaceAll("|", " › ");
+}
+
+/**
  * Returns a function that names a step. The packages put the id of a call into a label, as in "tool:c1", and begin their own
  * labels with "%".
  * @param {NamedCall[]} calls
  */
 export function namer(calls) {
   const names = new Map(calls.map((c) => [c.toolCallId, c.name]));
-  return (/** @type {Step} */ { label }) => {
+  return (/** @type {Step} */ { name, label }) => {
+    const node = nodeOf(name);
+    if (node && node !== label) return `${label}: ${node}`;
     const [, kind, id] = label.match(/^(tool|execute|result|repair|denial):(.*)$/s) ?? [], tool = names.get(id);
     return !tool ? withoutHashes(label).replace(/^%(graph:)?/, "") : kind === "tool" ? tool : `${kind}: ${tool}`;
   };

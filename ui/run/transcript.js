@@ -40,7 +40,7 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
     const written = outline?.message(m.id, run.tail), first = known.get(m.toolCalls?.[0]?.id ?? "");
     const from = written?.startedOffset ?? first?.startedOffset, to = written?.lastOffset ?? first?.startedOffset, time = written ? Math.min(written.lastAt, now) : first?.startedAt;
     return html`${notes?.before(from)}${above?.(m)}<article class="message" data-message-id=${m.id} data-role=${m.role}>
-      <header><span class="who">${isSummary(m) ? "summary for the model" : m.name ?? m.role}</span>${written?.withdrawn && written.lastOffset >= run.tail ? html`<span class="later">withdrawn later</span>` : nothing}${to === undefined || time === undefined ? nothing
+      <header><span class="who">${who(m)}</span>${written?.withdrawn && written.lastOffset >= run.tail ? html`<span class="later">withdrawn later</span>` : nothing}${to === undefined || time === undefined ? nothing
         : html`<a class="time" href="?at=${Math.min(run.tail, to + 1)}" title="Show the run at this moment: ${exactClock(time)}">${clock(time)}</a>`}${linkToRun(m, runIds?.get(m.id))}</header>
       ${picture(m) ?? body(m)}
       ${m.toolCalls?.map((c) => toolCall(c, known.get(c.id), results.get(c.id), run, now, statuses.get(c.id)))}</article>`;
@@ -51,6 +51,13 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
     ${repeat(drawn, ({ id }) => id, ({ drawn }) => drawn)}
     ${notes?.before(Infinity)}
     ${shown.length > 0 ? nothing : html`<p class="empty">${wanted ? "No message or tool call contains this." : "Nothing was said yet."}</p>`}`;
+}
+
+/** @param {Message} m */
+function who(m) {
+  if (isSummary(m)) return "summary for the model";
+  const speaker = m.name ?? m.role;
+  return m.subagentRunId ? `${speaker} in subagent ${m.subagentRunId}` : speaker;
 }
 
 /** @param {Message} m @param {string | undefined} runId */
