@@ -7,6 +7,7 @@ import sys
 import time
 from collections import Counter
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from ._cluster._appends import Appends
 from ._cluster._lists import read_rows
@@ -14,7 +15,7 @@ from ._cluster._nodes import logger
 from ._errors import RunlogError, describe
 from ._events import Json
 from ._holding._leases import Hold, Leases
-from ._hosting import Host, Hosting, Outcome
+from ._hosting import Host, Hosting
 from ._records._early_calls import REORDERED
 from ._run import Agent, Run
 from ._steps._execution import Execution
@@ -22,6 +23,7 @@ from ._steps._execution import Execution
 _LANES = 16  # so many runs are read and replayed at the same time
 _LANE_TIME = 0.1  # an agent that needs longer probably waits for a missing call. These waits overlap
 _PATIENCE = 30.0  # for code outside steps before the end of the records
+_GRAPH = "%graph#1"  # the first record of a graph
 
 
 @dataclass(frozen=True)
@@ -49,18 +51,25 @@ class Checked:
     """The result of `Client.check`."""
 
     checked: int
-    """The number of runs."""
+    """The number of runs whose records were compared with the code."""
     diverged: list[Diverged]
     left_out: int = dataclasses.field(default=0, compare=False)
     """The number of open runs that `agent`, `prefix` and `max` do not select."""
     reordered: list[Reordered] = dataclasses.field(default_factory=list, compare=False)
     """The runs that a host would continue with a warning, and perhaps with swapped results."""
+    skipped: int = dataclasses.field(default=0, compare=False)
+    """The number of selected runs with nothing to compare, such as those without a step."""
+
+
+class _Finding(NamedTuple):
+    diverged: Diverged | None
+    reordered: Reordered | None
 
 
 async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix: str, limit: int | None) -> Checked:
     """Replays the selected runs. The ids of all runs or threads that the program can see begin with `tenant`."""
     lanes = asyncio.Semaphore(_LANES)
-    tasks: list[asyncio.Task[tuple[Diverged | None, Reordered | None]]] = []
+    tasks: list[asyncio.Task[_Finding | None]] = []
     left_out = Counter[str | None]()  # by agent
     try:
         async for run in read_rows(host.nodes, "runs", {"status": "running", "order": "asc"}):
@@ -76,10 +85,10 @@ async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix:
         if left_out and not tasks:
             warning = "check has left out all %d open runs. The oldest has agent=%r. `agent` and `prefix` select runs"
             logger.warning(warning, left_out.total(), next(iter(left_out)))
-        verdicts = await asyncio.gather(*tasks)
-        diverged = [one for one, _ in verdicts if one]
-        reordered = [one for _, one in verdicts if one]
-        return Checked(len(tasks), diverged, left_out.total(), reordered)
+        findings = [one for one in await asyncio.gather(*tasks) if one]
+        diverged = [one.diverged for one in findings if one.diverged]
+        reordered = [one.reordered for one in findings if one.reordered]
+        return Checked(len(findings), diverged, left_out.total(), reordered, len(tasks) - len(findings))
     finally:
         for task in tasks:
             task.cancel()
@@ -116,7 +125,8 @@ class _Replay(Appends):
             raise _over()
         return {}
 
-    async def run(self) -> tuple[Diverged | None, Reordered | None]:
+    async def run(self) -> _Finding | None:
+        """Returns None if the run is skipped."""
         hosting = asyncio.create_task(Hosting(self._host, self._hold).run(self._call))
         deadline, pause = time.monotonic() + _PATIENCE, 0.005
         try:
@@ -134,41 +144,54 @@ class _Replay(Appends):
             self._hold.stop(_over())
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.wait([hosting])
-        return self._divergence(hosting.result()), self._reordering()
+        outcome = hosting.result()
+        error = None if outcome.status == "fenced" else outcome.error
+        if not (execution := self._execution):
+            if error and getattr(error, "code", None) not in ("run_not_found", "run_deleted"):
+                raise error
+            return None
+        diverged = self._divergence(execution, error)
+        if not diverged and (execution.owes_graph or not _has_steps(execution)):
+            return None
+        return _Finding(diverged, self._reordering(execution))
 
     async def _call(self, run: Run) -> object:
         self._execution = run._execution
         self._execution.verdict.is_hurried = True
-        if not self._execution.journal.begun and not self._execution.journal.finished:
+        if not _has_steps(self._execution):
             self._hold.stop(_over())
             return None
         return await self._agent(run)
 
     def _is_complete(self) -> bool:
-        return self._execution is not None and not self._execution.scopes.agent.behind
+        if not (execution := self._execution) or execution.scopes.agent.behind:
+            return False
+        return not execution.owes_graph or execution.is_at_new_step
 
-    def _reordering(self) -> Reordered | None:
-        step = self._execution.scopes.agent.early_calls.reordered if self._execution else None
+    def _reordering(self, execution: Execution) -> Reordered | None:
+        step = execution.scopes.agent.early_calls.reordered
         return Reordered(self._hold.run_id, step, REORDERED % step) if step else None
 
-    def _divergence(self, outcome: Outcome) -> Diverged | None:
-        error = None if outcome.status == "fenced" else outcome.error
-        if not self._execution:
-            if error and getattr(error, "code", None) not in ("run_not_found", "run_deleted"):
-                raise error
-            return None
-        entry, verdict = self._execution.scopes.agent.missing, self._execution.verdict.error
-        if not entry or (entry.kind == "cancel" and not verdict and not error):  # a long timeout may still cancel it
+    def _divergence(self, execution: Execution, error: BaseException | None) -> Diverged | None:
+        entry, verdict = execution.scopes.agent.missing, execution.verdict.error
+        if entry and entry.kind == "cancel" and not verdict and not error:  # a long timeout may still cancel it
             return None
         if verdict and verdict.code == "context_lost" and self._is_held:  # the tool that seems cut off still runs
             return None
+        if not entry and not (execution.owes_graph and (verdict or error)):
+            return None
+        step = entry.name if entry else _GRAPH
         if verdict:
             message = verdict.detail
         elif error:
-            message = f"The agent throws before it calls the step {entry.name}: {describe(error)}"
+            message = f"The agent throws before it calls the step {step}: {describe(error)}"
         else:
-            message = f"The agent has not called the step {entry.name} within {_PATIENCE:g} s."
-        return Diverged(self._hold.run_id, entry.name, message)
+            message = f"The agent has not called the step {step} within {_PATIENCE:g} s."
+        return Diverged(self._hold.run_id, step, message)
+
+
+def _has_steps(execution: Execution) -> bool:
+    return bool(execution.journal.begun or execution.journal.finished)
 
 
 def _over() -> RunlogError:

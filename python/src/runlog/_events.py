@@ -89,6 +89,11 @@ def with_metadata(event: Json, metadata: Json | None) -> Json:
     return {**event, "metadata": metadata} if metadata else event
 
 
+def of_subagent(event: Json, subagent: str | None) -> Json:
+    """Returns the event with a `subagentRunId`, unless there is none."""
+    return {**event, "subagentRunId": subagent} if subagent else event
+
+
 def without_none(members: Json) -> Json:
     """Returns the members that have a value."""
     return {name: value for name, value in members.items() if value is not None}

@@ -221,6 +221,8 @@ async def test_check_counts_the_runs_that_it_leaves_out(node: TestCluster, caplo
     async with runlog.Client(node.url, tenant="a") as log:
         for options, left_out in ({}, 0), ({"max": 1}, 1), ({"prefix": "1"}, 1):
             assert (await log.check(with_steps(), agent="bakery", **options)).left_out == left_out
+        found = await log.check(with_steps(), agent="bakery")
+        assert (found.checked, found.skipped) == (0, 2)  # they have no steps yet
         assert "left out" not in caplog.text
         assert (await log.check(with_steps())).left_out == 2
     assert "all 2 open runs. The oldest has agent='bakery'" in caplog.text

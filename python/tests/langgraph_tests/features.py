@@ -205,7 +205,7 @@ def interrupts() -> Any:
     return chain(confirm, loop(Script(rounds=[[("ask", {})]]), ask)).compile()
 
 
-@feature(Row("Agents inside tools", note="readers also see the messages of the inner agent"), has_inner_agent=True)
+@feature(Row("Agents inside tools", note="readers see the inner agent as a subagent"), has_inner_agent=True)
 def subagent() -> Any:
     inner = loop(Script(text="Inner", rounds=[[LIMA]]), weather)
 

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
+import graphs
 import httpx
 import pytest
 from langchain.chat_models import init_chat_model
@@ -20,6 +21,7 @@ from payments import YES
 import ledger
 import runlog
 from cluster import REPOSITORY
+from runlog.langgraph import invoke
 from stage import INTERRUPTED, Stage, answer
 
 PROVIDERS: dict[str, dict[str, Any]] = {
@@ -46,13 +48,17 @@ async def pay_back(order: str, idempotency_key: str) -> str:
     return "refunded"
 
 
+def block_with(text: str) -> str:
+    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/howto/langgraph.md").read_text(), re.DOTALL)
+    return next(block for block in blocks if text in block)
+
+
 def program() -> dict[str, Any]:
     """Runs the guide's code for the provider and the framework that the environment names."""
-    blocks = re.findall(r"```python\n(.*?)```", (REPOSITORY / "docs/howto/langgraph.md").read_text(), re.DOTALL)
     model = init_chat_model("m", base_url=os.environ["MODEL_URL"], api_key="none", **PROVIDERS[os.environ["PROVIDER"]])
     names = {"model": model, "payments": SimpleNamespace(refund=pay_back)}
     for text in dict.fromkeys(["def refund(", "create_agent(", os.environ.get("FRAMEWORK", "create_agent(")]):
-        exec(next(block for block in blocks if text in block), names)
+        exec(block_with(text), names)
         names["tools"] = [send_email, names["refund"]]
     return names
 
@@ -104,6 +110,29 @@ async def test_an_approval_and_a_kill_change_no_request(stage: Stage, mock: Mock
     for input in ({"messages": ["Hello"]}, Command(resume={"approved": True})):
         await graph.ainvoke(input, {"configurable": {"thread_id": "1"}}, stream_mode="messages")
     assert durable == mock.prompts()
+
+
+@tool
+async def look_up(order: str) -> str:
+    """Finds an order."""
+    ledger.note("look up")
+    return f"order {order} is late"
+
+
+async def with_its_own_node(run: runlog.Run) -> Any:
+    names = program() | {"tools_by_name": {"look_up": look_up, "send_email": send_email}}
+    exec(block_with("def call_tools("), names)
+    return await invoke(run, graphs.chat(names["model"], names["call_tools"]))
+
+
+@pytest.mark.parametrize("mock", ["openai"], indirect=True)
+async def test_tools_without_a_tool_node(stage: Stage, mock: Mock) -> None:
+    mock.script({"calls": [{"name": "look_up", "args": {"order": "7"}}, *EMAIL["calls"]]}, REPLY)
+    await stage.kill_at(with_its_own_node, run_id := await stage.ask(), "email")
+    await stage.take(with_its_own_node, run_id)
+    assert ledger.entries() == ["look up", "email", "email"]
+    assert await stage.contents("tool") == ["order 7 is late", "sent to Ada"]
+    assert [one["content"] for one in mock.prompts()[-1]["messages"][-2:]] == await stage.contents("tool")
 
 
 @pytest.mark.parametrize("fault", ["reset", "cut", "error"])

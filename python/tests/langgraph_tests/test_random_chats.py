@@ -23,6 +23,7 @@ from features import LIMA, Routed, chain
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.func import entrypoint
+from workers import WORKERS, Noted
 
 import runlog
 from runlog.langgraph import invoke
@@ -99,6 +100,32 @@ def with_guard(app: "App") -> Any:
     return chain(guard, answer, state=Routed).compile()
 
 
+def drawn_workers(seed: int) -> list[Any]:
+    """Three seeds in a row have all kinds."""
+    kinds = random.Random(seed // 3).sample(WORKERS, len(WORKERS))
+    return kinds[seed % 3 :: 3]
+
+
+def with_workers(app: "App") -> Any:
+    """A Stop comes in one of the workers, or in the reply."""
+    kinds = drawn_workers(app.seed)
+
+    def pause_of(kind: Any) -> Any:
+        async def pause() -> None:
+            stops_in = random.Random(f"{app.seed} {app.turn.number}").choice([*kinds, None])
+            if app.turn.status == "cancelled" and stops_in is kind:
+                app.without_reply.add(app.turn)
+                app.hangs.set()
+                await asyncio.Event().wait()
+
+        return pause
+
+    async def answer(state: Noted) -> Any:
+        return {"messages": [await Provider(app=app).ainvoke(state["messages"])]}
+
+    return chain(*(kind(pause_of(kind)) for kind in kinds), answer, state=Noted).compile()
+
+
 def as_entrypoint(app: "App") -> Any:
     @entrypoint()
     async def chat(input: Any, *, previous: Any = None) -> Any:
@@ -112,8 +139,11 @@ def as_entrypoint(app: "App") -> Any:
 class App:
     """A chat whose turns use runlog from a number on."""
 
-    def __init__(self, stage: Stage, build: Any, move: int) -> None:
+    def __init__(self, stage: Stage, build: Any, move: int, seed: int) -> None:
         self.requests: list[Any] = []
+        self.seed = seed
+        self.without_reply: set[Turn] = set()
+        """The turns that were stopped before their reply began."""
         self._stage, self._move, self._thread_id = stage, move, f"{stage.thread_id}:{move}"
         self._graph = build(self).copy({"checkpointer": InMemorySaver()})
         self._has_messages = "messages" in self._graph.channels
@@ -134,7 +164,8 @@ class App:
 
     async def _alone(self, turn: Turn, stopped_text_from: int) -> None:
         messages, last = [HumanMessage(turn.text)], turn.follows
-        if last and last.status == "cancelled" and last.number >= stopped_text_from and self._has_messages:
+        has_stopped_text = last and last.status == "cancelled" and last not in self.without_reply
+        if has_stopped_text and last.number >= stopped_text_from and self._has_messages:
             messages = [AIMessage(last.reply), *messages]
         config = self._configs.get(last, {"configurable": {"thread_id": f"{self._thread_id}:{turn.number}"}})
         work = self._graph.ainvoke({"messages": messages}, config, stream_mode="messages", durability="sync")
@@ -162,6 +193,7 @@ class App:
             await self._until_it_hangs(running)
             await self._stage.log.cancel(run_id)
         await running
+        assert "Secret" not in str(await self._stage.events(run_id))
 
     async def _until_it_hangs(self, running: asyncio.Task[Any]) -> None:
         hangs = self.hangs
@@ -171,18 +203,24 @@ class App:
     async def _reload(self, newest: Turn) -> None:
         expected = []
         for turn in (one for one in newest.branch() if one.number >= self._move):
-            expected += [turn.text] if turn.status == "failed" else [turn.text, turn.reply]
+            expected += (
+                [turn.text] if turn.status == "failed" or turn in self.without_reply else [turn.text, turn.reply]
+            )
         messages = (await self._stage.log.history(self._thread_id))["messages"]
-        assert [one["content"] for one in messages if one["role"] != "tool" and not one.get("toolCalls")] == expected
+        texts = [one for one in messages if one["role"] != "tool" and not one.get("toolCalls")]
+        chat = [
+            one for one in texts if "subagentRunId" not in one and "langgraph.worker" not in one.get("metadata", ())
+        ]
+        assert [one["content"] for one in chat] == expected
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("RUNLOG_CHATS", "3"))))
-@pytest.mark.parametrize("build", [with_tools, with_guard, as_entrypoint])
+@pytest.mark.parametrize("build", [with_tools, with_guard, with_workers, as_entrypoint])
 async def test_the_model_gets_the_same_requests(stage: Stage, build: Any, seed: int) -> None:
     turns, middle = draw(seed)
     for move in (0, middle):
-        expected = await App(stage, build, TURNS).play(turns, stopped_text_from=move)
-        assert await App(stage, build, move).play(turns) == expected, turns
+        expected = await App(stage, build, TURNS, seed).play(turns, stopped_text_from=move)
+        assert await App(stage, build, move, seed).play(turns) == expected, turns
 
 
 def test_the_first_seeds_have_all_actions() -> None:
@@ -190,3 +228,4 @@ def test_the_first_seeds_have_all_actions() -> None:
     assert {turn.action for turns in chats for turn in turns} == {"send", "regenerate", "edit", "older version"}
     assert {turn.status for turns in chats for turn in turns} == {"completed", "cancelled", "failed"}
     assert any(first.status != "completed" and second.follows for first, second, *_ in chats)
+    assert {kind for seed in range(3) for kind in drawn_workers(seed)} == {*WORKERS}

@@ -3,7 +3,7 @@
 import threading
 from typing import Literal
 
-from .._events import WITHDRAWN, Json, with_metadata
+from .._events import WITHDRAWN, Json, of_subagent, with_metadata
 from ._writer import Writer, delta_head
 
 _MAX_DELTA_CHARACTERS = 100_000  # with JSON escapes, this is still far below the size of an append
@@ -16,9 +16,18 @@ class LiveMessage:
     withdraws it.
     """
 
-    def __init__(self, writer: Writer, id: str, role: Literal["assistant", "reasoning"], speaker: str = "") -> None:
-        """The deltas of all messages with the same `speaker` keep their order."""
+    def __init__(
+        self,
+        writer: Writer,
+        id: str,
+        role: Literal["assistant", "reasoning"],
+        speaker: str = "",
+        *,
+        subagent: str | None = None,
+    ) -> None:
+        """The deltas of all messages with the same `speaker` keep their order. `subagent` is a `subagentRunId`."""
         self.id = id
+        self.subagent = subagent
         self.started = False
         self._writer, self._role, self._speaker = writer, role, speaker or id
         self._type = "TEXT_MESSAGE" if role == "assistant" else "REASONING_MESSAGE"
@@ -57,4 +66,5 @@ class LiveMessage:
         if not self.started:
             self.started = True
             self._head = delta_head(f"{self._type}_CONTENT", self.id)
-            self._writer.stream({"type": f"{self._type}_START", "messageId": self.id, "role": self._role})
+            start = {"type": f"{self._type}_START", "messageId": self.id, "role": self._role}
+            self._writer.stream(of_subagent(start, self.subagent))

@@ -41,6 +41,8 @@ class Journal:
     """The record of each finished step. That of a tool also has the `content` of its result."""
     cancelled: dict[str, Json] = field(default_factory=dict)
     """The record of each step that the agent has cancelled."""
+    has_graph: bool = False
+    """Whether the run has records of LangGraph."""
     earlier: Earlier = field(default_factory=Earlier)
     withdrawals: dict[tuple[str, str], Json] = field(default_factory=dict)
     """For each message and call that is still open, the event that withdraws it."""
@@ -246,7 +248,9 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
             journal.cut_offs += record.get("cutOff") is True
     journal.releases_to_wait = len(waits)
     journal.takeovers -= sum(offset > last_result for offset in waits)
-    journal.scopes[""] = _without_graphs(journal.scopes[""])
+    journal.has_graph = any(_is_of_graph(record) for record, _, _ in journal.scopes[""])
+    if journal.has_graph:
+        journal.scopes[""] = _without_graphs(journal.scopes[""])
     return journal
 
 
@@ -274,13 +278,15 @@ def _is_repeated_by_retry(outcome: Json) -> bool:
     return "error" in outcome and not is_tool and not is_unstored(outcome)
 
 
+def _is_of_graph(record: Json) -> bool:
+    return "graph" in record or name_of(record).startswith("%graph")
+
+
 def _without_graphs(records: list[Timed]) -> list[Timed]:
     """LangGraph continues at its checkpoint, so no host calls the steps of its records and its tools again.
 
     Its tools look like those of `Run.tool`. So these have no order either in a run with a graph.
     """
-    if not any("graph" in record or name_of(record).startswith("%graph") for record, _, _ in records):
-        return records
     return [timed for timed in records if not name_of(timed[0]).startswith(("%graph", "tool:"))]
 
 

@@ -59,6 +59,10 @@ class Execution:
         """They run when the agent has returned and its steps have ended. Each can call `fail`."""
         self.result_is_stored = bool(hold.run.get("callerRunId"))
         """Whether the log gets what the agent returns."""
+        self.owes_graph = journal.has_graph
+        """Whether the run has the records of a graph, and the agent has not come to their end yet."""
+        self.is_at_new_step = False
+        """Whether a check has held back a step that no host has finished."""
         self.declared: AnyAgent | None = None
         """The TypedAgent that the run is served for."""
         self.verdict = Verdict()
@@ -157,6 +161,7 @@ class Execution:
     async def admit(self, cut_off: Callable[[], bool] | None = None) -> None:
         """Returns if a step may begin. During a drain, only a step that a running step needs may do so."""
         if self.hold.only_reads:
+            self.is_at_new_step = True
             await asyncio.wait([self.hold.stopped])
             raise asyncio.CancelledError
         await self.waits.counted.wait()
@@ -164,6 +169,11 @@ class Execution:
             return
         if (cut_off or current_framework.get().cut_off)():
             await self.gate.hold_back()
+
+    async def end_check(self) -> None:
+        """Holds the agent of a check back before it continues a graph, unless the records of further steps follow."""
+        if self.hold.only_reads and not self.scopes.agent.behind:
+            await self.admit()
 
     async def read_branch_runs(self) -> None:
         """Adds the members about runs to `branch`. The answer to a claim can lack them."""
@@ -199,7 +209,7 @@ class Execution:
             events = [*events, result_event(call_id, failed_result(record), {mark: True})]
         await self.commit(events, record)
 
-    async def store_timeout(self, attempt: Attempt, call_id: str, *, repeat: bool) -> None:
+    async def store_timeout(self, attempt: Attempt, call_id: str | None, *, repeat: bool) -> None:
         """Stores the failure of a tool that was cancelled because a timeout has ended its framework's loop."""
         took = attempt.measures()["tookMs"]
         members = timeout_members(timeout_error(attempt.name, took / 1000), repeat=repeat)

@@ -7,6 +7,7 @@ It also stays if its node returns nothing, or if the run ends without a host. A 
 
 from collections import defaultdict
 from collections.abc import Collection
+from itertools import takewhile
 
 from .._cluster._nodes import run_path
 from .._cluster._reading import read_other_events
@@ -56,6 +57,11 @@ class Asides:
         elif message.started:
             self._add(message.id)
         return message.end(WITHDRAWN if has_answer else {_MARK: True})
+
+    def has_stayed(self, text: str) -> bool:
+        """Reports whether an earlier run of this turn has left a text, such as a draft that waited for an approval."""
+        turn = takewhile(lambda message: message["role"] != "user", reversed(self._execution.branch["messages"]))
+        return any(is_aside(one) and one.get("content") == text and not writer_of(one, self._own_runs) for one in turn)
 
     def withdrawals(self) -> list[Json]:
         """Returns the events to store with an answer."""

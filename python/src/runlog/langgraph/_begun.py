@@ -16,7 +16,7 @@ from ._messages import calls_in, member_of, messages_in
 from ._private import ERROR
 from ._store import Change
 
-_OF_THE_GRAPH = ("graph", "after", "call", "usage", "firstRunId")
+_OF_THE_GRAPH = ("graph", "after", "call", "usage", "firstRunId", "withheld")
 
 
 @dataclass

@@ -28,6 +28,8 @@ class Correction(NamedTuple):
     """The new content, in LangChain's form."""
     begun: frozenset[str] = frozenset()
     """The calls that a failed run has begun. They keep the arguments that their tools got."""
+    subagent: str | None = None
+    """The `subagentRunId` that the message must have."""
 
 
 def correction_events(corrections: Sequence[Correction], transcript: list[Json], run_id: str) -> list[Json]:
@@ -44,6 +46,7 @@ def _find(correction: Correction, transcript: list[Json]) -> Json | None:
     if before.role == "user":
         return next((one for one in transcript if one["role"] == "user" and one["id"] == correction.id), None)
     found = [one for one in reversed(transcript) if one["role"] == before.role and _is_same(one, before)]
+    found = [one for one in found if correction.subagent in (None, one.get("subagentRunId"))]
     return found[correction.later] if correction.later < len(found) else None
 
 

@@ -44,11 +44,12 @@ def unseen(conversation: Sequence[Json], given: Collection[str], run_ids: Collec
         message
         for n, message in enumerate(conversation)
         if message["id"] not in given
-        and (
-            message["role"] == "user"
-            or (message["role"] == "assistant" and n > last and not writer_of(message, run_ids))
-        )
+        and (message["role"] == "user" or (_is_reply(message) and n > last and not writer_of(message, run_ids)))
     ]
+
+
+def _is_reply(message: Json) -> bool:
+    return message["role"] == "assistant" and not message.get("subagentRunId")
 
 
 def writer_of(message: Json, run_ids: Collection[str]) -> str | None:

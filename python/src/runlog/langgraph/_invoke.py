@@ -6,7 +6,7 @@ import uuid
 from datetime import timedelta
 from typing import Any, Literal, cast
 
-from langchain_core.messages import BaseMessage, ToolMessage
+from langchain_core.messages import ToolMessage
 from langchain_core.runnables import RunnableConfig
 from langchain_core.runnables.config import merge_configs
 from langgraph.checkpoint.base import BaseCheckpointSaver
@@ -27,13 +27,13 @@ from .._times import timeout_of
 from .._warnings import warn_once
 from ._abandoned import keep_writes
 from ._answers import Answers
-from ._asides import Asides, is_aside
+from ._asides import Asides
 from ._channels import goes_by_ids, stores_its_value
 from ._contexts import Contexts
 from ._display import Display
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
-from ._input import from_conversation, is_answer, owed_results, unseen, without_known, writer_of
+from ._input import from_conversation, is_call, owed_results, unseen, without_known
 from ._late import LateMessages
 from ._old_chat import OldChat, covered_by_copy
 from ._outdated import check_decisions
@@ -43,14 +43,14 @@ from ._reopening import Reopening
 from ._reviews import refusal_for
 from ._saver import Saver
 from ._shown import progress_event, question_text, result_for_caller
+from ._stopped import stopped_replies
 from ._store import Store
 from ._streams import Streams
 from ._tool_node import check_durable, check_names
 from ._tools import ToolCalls
 from ._untracked import Limits
 from ._usage import Usage
-
-Graph = Pregel[Any, Any, Any, Any]
+from ._workers import Graph, Workers, graphs_down_to, without_workers
 
 
 async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:
@@ -58,6 +58,7 @@ async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:
 
     It raises RunlogError if an earlier run that the state needs was deleted or purged.
     """
+    await run._execution.end_check()
     return Saver(await _store_of(run))
 
 
@@ -188,7 +189,7 @@ class _Invocation:
         self._execution, hold = store.execution, store.execution.hold
         self._run_id, self._thread_id = hold.run_id, hold.thread_id
         self._asides = Asides(store.execution, store.own_runs)
-        self._display = Display(store.execution, self._asides, is_chat="messages" in graph.channels)
+        self._display = Display(store.execution, self._asides, Workers(graph), store.withheld)
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         self._saver = Saver(store, self._display, serde)
         if classes := {cls for one in _with_subgraphs(graph) for cls in allowed_classes(one)}:
@@ -237,6 +238,10 @@ class _Invocation:
                 self._late.waiting = [message for message in self._unseen() if message["role"] == "user"]
         elif name not in begun:
             input, given = await self._first_input(wanted)
+        if (name in begun or reopening) and not self._late.waiting:  # otherwise a new turn gives the reply
+            await self._check_nodes()
+        self._execution.owes_graph = False
+        await self._execution.end_check()
         begun = self._store.state.invocations[run_id]
         self._saver.invocation = ["invoke", name, begun.get(name, self._newest())]
         if name not in begun:
@@ -255,6 +260,16 @@ class _Invocation:
         if corrections := await self._asides.finish():
             await self._store.commit([], corrections=corrections)
         return await self._values(None)
+
+    async def _check_nodes(self) -> None:
+        """Compares the checkpoints at which the run goes on with the graph, and with the subgraphs that are nodes.
+
+        The checkpointer compares each other subgraph when it is called.
+        """
+        for namespace, saved in self._saver.unfinished():
+            if (subgraphs := graphs_down_to(self._graph, namespace)) is not None:
+                graph = [self._graph, *subgraphs][-1]
+                self._saver.check_nodes(saved, graph.nodes, graph.channels)
 
     async def _unused_answers(self) -> Answers:
         answers: Answers = {}
@@ -292,7 +307,8 @@ class _Invocation:
             old = state["messages"] if _has_messages(state) else []  # an entrypoint can have any result, or none yet
             is_copied = not any(self._store.state.invocations.values())
             owed = owed_results(old, self._conversation)
-            lacking = {message["id"] for message in (*new, *([] if owed else await self._stopped(old)))}
+            stopped = [] if owed else await stopped_replies(self._store, conversation, old)
+            lacking = {message["id"] for message in (*new, *stopped)}
             if is_copied:  # readers may not have the calls of the old chat, so they get no results
                 lacking -= await covered_by_copy(self._saver) if newest else set()
             else:
@@ -302,33 +318,15 @@ class _Invocation:
             if input is None:
                 untold = [one for one in conversation if one["id"] in lacking]
                 input, messages = {}, from_conversation(untold, conversation)
-            elif goes_by_ids(self._graph.channels.get("messages")):
-                messages = without_known(input["messages"], conversation, old)
             else:
-                messages = input["messages"]
+                messages = without_workers(input["messages"], old)
+                if goes_by_ids(self._graph.channels.get("messages")):
+                    messages = without_known(messages, conversation, old)
             input = {**input, "messages": [*owed, *self._saver.rejected.without(messages)]}
             await self._close_subgraphs({result.tool_call_id for result in owed})
         if self._store.state.effects:
             self._store.with_next.append(["effects", {}])
         return input, [message["id"] for message in new]
-
-    async def _stopped(self, state: Any) -> list[Json]:
-        """Returns the last answers of a cancelled or lost run that the user has read, and that the state lacks."""
-        answers = [one for one in state if isinstance(one, BaseMessage) and one.type == "ai"]
-        found: list[Json] = []
-        for message in reversed(self._run.messages):
-            if message["id"] in self._store.state.given_messages:
-                break
-            if message["role"] != "assistant" or is_aside(message):
-                continue
-            if answers and is_answer(message, answers[-1]):
-                break
-            if run_id := writer_of(message, self._store.run_ids):
-                run = await find_run(self._execution.nodes, run_id, patience=self._execution.hold.patience)
-                if not run or run["status"] not in ("cancelled", "lost"):
-                    break
-                found.append(message)
-        return found
 
     async def _close_subgraphs(self, closed: set[str]) -> None:
         """Adds results for the calls of the subgraphs that have asked in the last run, and get no answer.
@@ -356,13 +354,15 @@ class _Invocation:
         """Shows the results that readers lack. A call that was cut off keeps no result from an earlier answer."""
         execution, events = self._execution, []
         begun = (await Reopening.read(self._saver)).calls().open if owed else {}
+        calls = [call for message in self._conversation for call in message.get("toolCalls") or ()]
         for result in owed:
             call = begun.get(call_id := logged_id(result.tool_call_id))
             if call and not (call.result or call.error) and result.content not in (INTERRUPTED, CANCELLED, TIMED_OUT):
                 result.content, result.status = INTERRUPTED, "error"
             elif result.content != NOT_ANSWERED:
                 continue
-            if not execution.calls.get(call_id):
+            is_shown = any(is_call(one["id"], call_id) for one in calls)  # that of a private reply is not
+            if is_shown and not execution.calls.get(call_id):
                 events.append(result_event(call_id, result.text, {"interrupted": True}))
         if events:
             await execution.commit(events)

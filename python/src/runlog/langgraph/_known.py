@@ -5,7 +5,7 @@ import re
 import uuid
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from langchain_core.messages import BaseMessage, RemoveMessage, convert_to_messages
 from langgraph.graph.message import REMOVE_ALL_MESSAGES
@@ -16,6 +16,8 @@ from .._events import Json
 from ._corrections import Correction
 from ._reviews import EDITS
 from ._shown import Shown, shown_of, text_of
+from ._withheld import Withheld
+from ._workers import Workers
 
 Key = str | int
 """The id of a message, or the identity of a dictionary or tuple that has none."""
@@ -29,9 +31,14 @@ _EMPTY_ANSWER = Shown("assistant", "")
 @dataclass
 class _Entry:
     shown: Shown
-    graph: str
+    namespace: str
     channel: str
+    is_in_chat: bool
     item: object = None  # keeps an identity in use
+
+    @property
+    def graph(self) -> str:
+        return _graph(self.namespace)
 
     def belongs_to(self, graph: str, channel: str) -> bool:
         """An inner graph or another channel has only a copy, for example to prepare a prompt."""
@@ -40,32 +47,44 @@ class _Entry:
         return not graph or self.graph.startswith(f"{graph}|")
 
 
+class Written(NamedTuple):
+    """A message that readers lack, and where a node has written it."""
+
+    message: BaseMessage
+    channel: str
+    is_in_chat: bool
+
+
 @dataclass
 class Changes:
-    """What readers must get for some writes."""
+    """What some writes mean for readers."""
 
-    new: list[BaseMessage] = field(default_factory=list)
+    new: list[Written] = field(default_factory=list)
     corrections: list[Correction] = field(default_factory=list)
 
 
 class Known:
-    """The messages that were shown, or were in the state before. `namespace` is always that of a graph."""
+    """The messages that were shown or withheld, or were in the state before. `namespace` is always that of a graph."""
 
-    def __init__(self) -> None:
+    def __init__(self, workers: Workers, withheld: Withheld) -> None:
+        self._workers, self._withheld = workers, withheld
         self._entries: dict[Key, _Entry] = {}
         self._converted: set[Key] = set()
 
     def __contains__(self, message: object) -> bool:
         return (message.id if isinstance(message, BaseMessage) else id(message)) in self._entries
 
-    def note(self, namespace: str, values: dict[str, Any]) -> Lists:
-        """Notes that the messages of a state are not new."""
+    def note(self, namespace: str, values: dict[str, Any], *, is_checkpoint: bool) -> Lists:
+        """Notes that the messages of a state are not new. A `Send` can give a node other `messages` than the chat."""
         lists: Lists = {}
-        for channel, value in _channels(sorted(values.items(), key=lambda item: item[0] != "messages")):
+        for channel, value, is_chat in self._channels(namespace, values.items()):
             for key, message, item in self._messages(channel, value):
-                if key not in self._entries:
-                    self._entries[key] = _Entry(shown_of(message), _graph(namespace), channel, item)
-                lists.setdefault(channel, {})[key] = self._entries[key].shown
+                if not (entry := self._entries.get(key)):
+                    entry = self._entries[key] = _Entry(shown_of(message), namespace, channel, is_chat, item)
+                entry.is_in_chat |= is_chat and is_checkpoint
+                if value is values.get("messages") and entry.is_in_chat and entry.shown.role == "user":
+                    self._workers.note_users_message(namespace)
+                lists.setdefault(channel, {})[key] = entry.shown
         return lists
 
     def write(self, namespace: str, writes: Sequence[tuple[str, Any]], read: Lists, answers: set[Any]) -> Changes:
@@ -74,23 +93,34 @@ class Known:
         `answers` has the ids of what its models have said. These messages are new, also if a provider uses an id again.
         """
         changes, graph, updates = Changes(), _graph(namespace), dict[Key, _Entry]()
-        for channel, value in _channels(writes):
+        for channel, value, is_chat in self._channels(namespace, writes):
             written = {key: (message, item) for key, message, item in self._messages(channel, value)}
-            before = read.get(channel, {})
+            before, last = read.get(channel, {}), next(reversed(written), None)
             for key in self._retracted([*before], value, written):
-                if self._entries[key].belongs_to(graph, channel):
+                if self._entries[key].belongs_to(graph, channel) and not self._is_withheld(self._entries[key]):
                     changes.corrections.append(self._correction(key, None))
             for key, (message, item) in written.items():
-                entry, old = _Entry(shown_of(message), graph, channel, item), self._entries.get(key)
-                # A node that returns what it has read does not undo the edit of a parallel node.
-                is_copy = old and (before.get(key) == entry.shown or not old.belongs_to(graph, channel))
-                if key in updates or (is_copy and key not in answers):
+                if key in updates:
                     continue
+                entry, old = _Entry(shown_of(message), namespace, channel, is_chat, item), self._entries.get(key)
+                if not old or key in answers or (is_chat and self._is_withheld(old)):
+                    changes.new.append(Written(message, channel, is_chat))
+                elif self._is_withheld(old):
+                    self._withheld.add(entry.shown)
+                elif is_chat and key == last and self._is_text_of_subagent(old):  # it has become the reply
+                    subagent = self._workers.subagent_at(old.namespace)
+                    changes.corrections.append(Correction(str(key), old.shown, 0, None, subagent=subagent))
+                    changes.new.append(Written(message, channel, is_chat))
+                else:
+                    entry.is_in_chat = old.is_in_chat = old.is_in_chat or is_chat
+                    # A node that returns what it has read does not undo the edit of a parallel node.
+                    if before.get(key) == entry.shown or not old.belongs_to(graph, channel):
+                        continue
+                    if old.shown != entry.shown and old.shown == _EMPTY_ANSWER:
+                        changes.new.append(Written(message, channel, entry.is_in_chat))
+                    elif old.shown != entry.shown:
+                        changes.corrections.append(self._correction(key, message))
                 updates[key] = entry
-                if not old or key in answers or (old.shown != entry.shown and old.shown == _EMPTY_ANSWER):
-                    changes.new.append(message)
-                elif old.shown != entry.shown:
-                    changes.corrections.append(self._correction(key, message))
         self._entries |= updates
         for call_id, edit in dict(writes).get(EDITS, {}).items():
             if correction := self.current_call(logged_id(call_id), edit):
@@ -99,7 +129,7 @@ class Known:
 
     def unwritten(self, namespace: str, values: dict[str, Any]) -> Changes:
         """Notes the messages of a checkpoint that no node has written. They come from LangGraph's cache."""
-        for channel, value in _channels(values.items()):
+        for channel, value, _ in self._channels(namespace, values.items()):
             for key, message, item in self._messages(channel, value):
                 # A reducer makes a message with a new id from a dictionary that a node has written.
                 if key not in self._entries and (twin := self._without_id(shown_of(message))):
@@ -114,18 +144,34 @@ class Known:
             if any(call.id == shown.call_id for call in entry.shown.calls):
                 break
             if entry.shown.call_id == shown.call_id and entry.graph == graph and entry.shown != shown:
-                return self._correction(key, result)
+                return None if self._is_withheld(entry) else self._correction(key, result)
         return None
 
     def current_call(self, call_id: str, edit: Json | None) -> Correction | None:
         """Returns the correction that shows the last call with an id as the graph has it, or with a reviewer's edit."""
         for entry in reversed(self._entries.values()):
             if call := next((call for call in entry.shown.calls if call.id == call_id), None):
+                if self._is_withheld(entry):
+                    return None
                 if edit:
                     call = call._replace(name=edit["name"], arguments=text_of(edit["args"] or {}))
                 only_this = entry.shown._replace(calls=(call,))
                 return Correction("", only_this, 0, only_this)
         return None
+
+    def is_call_withheld(self, namespace: str, call_id: str) -> bool:
+        """Reports whether readers lack the last call with an id. Two graphs can use the same id."""
+        if not self._withheld:
+            return False
+        asking = [entry for entry in self._entries.values() if any(call.id == call_id for call in entry.shown.calls)]
+        asking = [entry for entry in asking if entry.namespace == namespace] or asking
+        return bool(asking) and self._is_withheld(asking[-1])
+
+    def _is_withheld(self, entry: _Entry) -> bool:
+        return not entry.is_in_chat and entry.shown in self._withheld
+
+    def _is_text_of_subagent(self, entry: _Entry) -> bool:
+        return not entry.is_in_chat and _is_text(entry.shown) and bool(self._workers.subagent_at(entry.namespace))
 
     def _without_id(self, shown: Shown) -> Key | None:
         keys = (key for key, entry in self._entries.items() if isinstance(key, int) and entry.shown == shown)
@@ -157,11 +203,16 @@ class Known:
             return before[first:]
         if before[question] in gone:
             return []
-        return [key for key in before[question:] if key in gone and self._is_text(key)]
+        return [key for key in before[question:] if key in gone and _is_text(self._entries[key].shown)]
 
-    def _is_text(self, key: Key) -> bool:
-        shown = self._entries[key].shown
-        return shown.role == "assistant" and not shown.calls
+    def _channels(self, namespace: str, values: Iterable[tuple[str, Any]]) -> Iterator[tuple[str, Any, bool]]:
+        """Yields the name and the value of each channel, and whether it is the chat. `messages` comes first."""
+        for channel, value in sorted(values, key=lambda item: item[0] != "messages"):
+            is_chat = self._workers.is_chat(namespace, channel)
+            if isinstance(value, dict) and channel != "messages":  # a whole state, such as the input of a subgraph
+                yield from ((name, field, is_chat) for name, field in value.items() if not isinstance(field, dict))
+            else:
+                yield channel, value, is_chat
 
     def _messages(self, channel: str, value: Any) -> Iterator[tuple[Key, BaseMessage, object]]:
         for item in _items(value):
@@ -178,12 +229,8 @@ def _graph(namespace: str) -> str:
     return re.sub(r":[^|]*", "", namespace)
 
 
-def _channels(values: Iterable[tuple[str, Any]]) -> Iterator[tuple[str, Any]]:
-    for channel, value in values:
-        if isinstance(value, dict) and channel != "messages":  # a whole state, such as the input of a subgraph
-            yield from ((name, member) for name, member in value.items() if not isinstance(member, dict))
-        else:
-            yield channel, value
+def _is_text(shown: Shown) -> bool:
+    return shown.role == "assistant" and not shown.calls
 
 
 def _items(value: Any) -> list[Any]:

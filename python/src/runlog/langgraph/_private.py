@@ -4,14 +4,14 @@ import copy
 import dataclasses
 import functools
 import itertools
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
 from langchain_core.runnables import RunnableConfig
 from langgraph.channels import LastValue
-from langgraph.checkpoint.base import CheckpointMetadata
+from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde import types as stored_types
 from langgraph.prebuilt import ToolNode
 from langgraph.pregel import Pregel
@@ -36,11 +36,14 @@ _names = LANGGRAPH.require(
     "NULL_TASK_ID",
     "PREVIOUS",
     "RESUME",
+    "TASKS",
 )
 # The channels to which LangGraph writes a node's exception, its questions and their answers.
 ERROR: str = _names.ERROR
 INTERRUPT: str = _names.INTERRUPT
 RESUME: str = _names.RESUME
+# The channel with each `Send` that has not run yet.
+TASKS: str = _names.TASKS
 # The channel with the value that an entrypoint has saved.
 PREVIOUS: str = _names.PREVIOUS
 # LangGraph applies the writes of this task before it continues.
@@ -169,6 +172,7 @@ def continue_at_checkpoints(
     saver: type,
     first_step: Callable[[Any, str], int | None],
     is_new_call: Callable[[Any, RunnableConfig, CheckpointMetadata], bool],
+    check_nodes: Callable[[Any, CheckpointTuple, Collection[str], Collection[str]], None],
 ) -> None:
     """Makes the graphs with a class of checkpointers go on at their checkpoints as if the host had not changed.
 
@@ -178,6 +182,8 @@ def continue_at_checkpoints(
 
     A subgraph with `checkpointer=True` that has not begun would resume its previous call, and so ignore its input.
     `is_new_call` gets the checkpointer, the subgraph's config and the metadata of its newest checkpoint.
+
+    `check_nodes` gets the checkpointer, the checkpoint at which a subgraph goes on, and its nodes and channels.
     """
 
     def begin(loop: Any, call: Callable[[], Any]) -> Any:
@@ -191,6 +197,9 @@ def continue_at_checkpoints(
             if loop.is_nested and not settings.get("checkpoint_id") and not is_time_travel:
                 # Each subgraph gets `checkpoint_id=None`, and LangGraph 1.1 only looks for the key.
                 loop.is_replaying = False
+            if loop.is_nested:
+                saved = CheckpointTuple(loop.config, loop.checkpoint, {}, None, loop.checkpoint_pending_writes)
+                check_nodes(loop.checkpointer, saved, loop.nodes, loop.channels)
             if (first := first_step(loop.checkpointer, place["checkpoint_ns"])) is not None:
                 loop.stop -= loop.step - first
         return call()

@@ -18,6 +18,7 @@ from langgraph.checkpoint.base import (
 )
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
+from .._runtime._threads import running_loop
 from ._contexts import Contexts
 from ._display import Display, Output
 from ._draining import Draining
@@ -26,6 +27,7 @@ from ._format import Operation, Stored, Value
 from ._late import LateMessages
 from ._private import ERROR, INTERRUPT, RESUME, context_of, continue_at_checkpoints, plain_value, waits_for_checkpoints
 from ._rejected import Rejected
+from ._removed_nodes import divergence
 from ._store import Store
 from ._threads import wait_for
 from ._untracked import Limits, without_shell
@@ -93,6 +95,29 @@ class Saver(BaseCheckpointSaver[int]):
                 if not outer or self.load(outer.body)[1]["source"] in ("input", "loop"):
                     return True
         return False
+
+    def unfinished(self) -> Iterator[tuple[str, CheckpointTuple]]:
+        """Yields the newest checkpoint of the outer graph, and those of the subgraphs that have begun since then."""
+        state, thread = self.store.state, self.store.execution.hold.thread_id
+        newest: dict[str, str] = {}
+        for its_thread, namespace in sorted(state.checkpoints, key=lambda key: len(key[1])):  # outer graphs first
+            if its_thread != thread or not (id := state.newest_checkpoint(thread, namespace)):
+                continue
+            parents = self.load(state.checkpoints[thread, namespace][id].body)[1].get("parents") or {}
+            if parents.items() <= newest.items():
+                newest[namespace] = id
+                yield namespace, self._tuple(thread, namespace, id)
+
+    def check_nodes(self, saved: CheckpointTuple, nodes: Collection[str], channels: Collection[str]) -> None:
+        """Makes the run diverge if a graph cannot go on from a checkpoint. Any thread may call this."""
+        execution = self.store.execution
+        if not (error := divergence(saved, nodes, channels)):
+            return
+        if running_loop() is execution.hold.loop:
+            execution.fail(error)
+        else:
+            execution.hold.loop.call_soon_threadsafe(execution.fail, error)
+        raise error
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         thread, namespace = _place_of(config)
@@ -272,4 +297,4 @@ def _config(thread: str, namespace: str, id: str) -> RunnableConfig:
     return {"configurable": {"thread_id": thread, "checkpoint_ns": namespace, "checkpoint_id": id}}
 
 
-continue_at_checkpoints(Saver, Saver.first_step, Saver.is_new_call)
+continue_at_checkpoints(Saver, Saver.first_step, Saver.is_new_call, Saver.check_nodes)

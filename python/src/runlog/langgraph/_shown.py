@@ -26,9 +26,10 @@ class Call(NamedTuple):
         """Its id in the log."""
         return logged_id(self.graph_id)
 
-    def events(self, message_id: str) -> list[Json]:
+    def events(self, message_id: str, metadata: Json | None = None) -> list[Json]:
         """Returns the events that add the call to a message."""
-        return call_events(message_id, self.id, self.name, self.arguments, id_metadata(self.graph_id))
+        metadata = {**(metadata or {}), **(id_metadata(self.graph_id) or {})}
+        return call_events(message_id, self.id, self.name, self.arguments, metadata)
 
 
 class Shown(NamedTuple):

@@ -16,6 +16,7 @@ from ._corrections import Correction, correction_events
 from ._format import Format, Operation
 from ._reviews import approval_for, review_in
 from ._state import GraphState
+from ._withheld import Withheld
 
 _JOINED_EVENTS, _JOINED_BYTES = 500, 1 << 17  # an append has room for these beside the largest record
 _MODEL_CALLS = 200  # and for so many outcomes of model calls
@@ -73,6 +74,7 @@ class Store:
         """Operations that are stored together with the next ones."""
         self.model_calls: list[Json] = []
         """The outcomes of model calls that are stored with the next record. Any thread may add to the list."""
+        self.withheld = Withheld()
         self.own_runs = {execution.hold.run_id}
         """This run, and the failed runs that it retries. The history and the state have them all as this run."""
         self.about_calls: set[str] = set()
@@ -177,7 +179,11 @@ class Store:
         record = (
             {**commit.record, "graph": text} if commit.record else {"step": f"{NAME}#{self._count + 1}", "value": text}
         )
-        members = {"after": self._count == 0 and self._after, "counters": commit.counters}
+        members = {
+            "after": self._count == 0 and self._after,
+            "counters": commit.counters,
+            "withheld": self.withheld.take_unstored(),
+        }
         record |= {name: value for name, value in members.items() if value}
 
         async def corrections() -> list[Json]:
@@ -222,6 +228,7 @@ class Store:
             case [["bring_back", last_run], *operations]:
                 self._replace_history(self.taken_back.pop(last_run))
         self.history.append(Change(run_id, record, operations))
+        self.withheld.read(record.get("withheld", ()))
         for operation in operations:
             self.state.apply(operation, run_id)
 

@@ -76,7 +76,13 @@ class _Call:
     key: str
     """What it is known by in all runs."""
     task: asyncio.Task[Any]
+    is_withheld: bool
+    """Whether it is part of a private reply. Readers then get neither the call nor its outcome."""
     writes: Writes = field(default_factory=list)
+
+    @property
+    def shown_id(self) -> str | None:
+        return None if self.is_withheld else self.id
 
     async def run(self) -> Result:
         """Needs a task of its own. Later middleware gets the call's config, and so its answers."""
@@ -108,7 +114,7 @@ class ToolCalls(BaseCallbackHandler):
         answers: Answers,
         timeout: float | None,
     ) -> None:
-        self.asking: dict[str, str] = {}
+        self.asking: dict[str, str | None] = {}
         """The id of the tool call for each interrupt."""
         self._saver, self._display, self._answers, self._timeout = saver, display, answers, timeout
         self._store, self._execution = saver.store, saver.store.execution
@@ -125,7 +131,7 @@ class ToolCalls(BaseCallbackHandler):
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
         self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
         self._uses: defaultdict[str, Counter[str]] = defaultdict(Counter)
-        self._failures: dict[str, tuple[str, Json]] = {}
+        self._failures: dict[str, tuple[str | None, Json]] = {}
         self._unfinished: dict[str, tuple[_Call, Attempt]] = {}  # their tools run, or were cancelled
         self._nodes: dict[uuid.UUID, str] = {}
 
@@ -177,7 +183,9 @@ class ToolCalls(BaseCallbackHandler):
         if refusal := progress.refusal(outer):
             await progress.refuse(refusal)
         key = self._identify(request.tool_call, edit, namespace)
-        call = _Call(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task())
+        graph = namespace.rpartition("|")[0]
+        is_withheld = self._display.is_call_withheld(graph, call_id)
+        call = _Call(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_withheld)
         try:
             with progress.running(self._step_name(call_id), outer), self.as_current():
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
@@ -188,7 +196,7 @@ class ToolCalls(BaseCallbackHandler):
         except Exception:
             self._uses[namespace][call.key.rpartition(" ")[0]] -= 1  # middleware that tries again makes the same call
             raise
-        self._display.note(namespace.rpartition("|")[0], {"messages": results_in(result)})
+        self._display.note_results(graph, results_in(result))
         return result
 
     async def finish(self) -> None:
@@ -212,7 +220,7 @@ class ToolCalls(BaseCallbackHandler):
         await self.finish()
         while self._unfinished:
             _, (call, attempt) = self._unfinished.popitem()
-            await self._execution.store_timeout(attempt, call.id, repeat=call.repeat)
+            await self._execution.store_timeout(attempt, call.shown_id, repeat=call.repeat)
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         if namespace := node_namespace(details):
@@ -339,7 +347,8 @@ class ToolCalls(BaseCallbackHandler):
         await self._store_result(call, result, [*ends, *shown], record, changes)
 
     async def _begin(self, name: str, call: _Call) -> None:
-        self._execution.begun_calls.add(call.id)
+        if not call.is_withheld:
+            self._execution.begun_calls.add(call.id)
         if self._store.answers():
             has_asked = call.key in self._store.state.tool_questions
             if corrections := self._display.of_earlier_call(call.id, call.edit, has_asked=has_asked):
@@ -352,11 +361,11 @@ class ToolCalls(BaseCallbackHandler):
         if operations:
             await self._store.commit(operations, record=self._execution.with_host(record))
         else:
-            await self._execution.begin(record, call.id, may_defer=call.repeat)
+            await self._execution.begin(record, call.shown_id, may_defer=call.repeat)
 
     def _result_events(self, call: _Call, result: Result) -> list[Json]:
         own = [message for message in results_in(result) if logged_id(message.tool_call_id) == call.id]
-        return self._display.result_events(own[0]) if own else []
+        return self._display.result_events(call.namespace.rpartition("|")[0], own[0]) if own else []
 
     async def _execute(self, attempt: Attempt, call: _Call) -> Result:
         earlier = self._store.state.tool_answers.get(call.key)
@@ -383,11 +392,11 @@ class ToolCalls(BaseCallbackHandler):
                 await self._store.commit([["tool_pause", call.key, self._saver.dump(answers)], ["ask", ids]])
                 self._answers.pop(own_id, None)
                 self._interrupts[call.namespace].update(zip(ids, asked, strict=True))
-                self.asking.update(dict.fromkeys(ids, call.id))
+                self.asking.update(dict.fromkeys(ids, call.shown_id))
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
                 # A call has only one result, and the node's retry policy may still run this one again.
                 members = error_members(error, hold.run_id)
-                self._failures[call.key] = call.id, {"step": attempt.name, **members, **attempt.measures()}
+                self._failures[call.key] = call.shown_id, {"step": attempt.name, **members, **attempt.measures()}
                 note_failed(error, hold.run_id, attempt.name)
             raise
         del self._unfinished[call.key]

@@ -14,11 +14,14 @@ from .._attachments import mark_of
 from .._events import Json, step_record, without_none
 from .._records._causes import cause_of
 from .._records._failures import attempt_members
+from .._steps._scopes import escape
 from ._chain import NAME
 from ._store import Store
+from ._workers import node_names
 
 # The calls have a scope of their own. Beside a tool, a node would take them for steps that have built on its failure.
-_STEP = f"{NAME}:models#1/model"
+_SCOPE = f"{NAME}:models#1/"
+_NODE_CHARS = 200
 _SHOWN_CHARS = 2001  # one more than a node shows, so that it marks the cut
 _SHOWN_CALLS = 20
 
@@ -42,13 +45,14 @@ class Usage(BaseCallbackHandler):
     def __init__(self, store: Store, *, stores_instructions: bool) -> None:
         self._store, self._execution, self._stores_instructions = store, store.execution, stores_instructions
         self._calls: dict[uuid.UUID, _Call] = {}
-        known = sum(name.startswith(f"{_STEP}#") for name in self._execution.journal.begun)
+        known = sum(name.startswith(_SCOPE) for name in self._execution.journal.begun)
         self._numbers = self._execution.integrations.setdefault(Usage, itertools.count(known + 1))
 
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
-        name = f"{_STEP}#{next(self._numbers)}"
-        asked = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
         settings = details.get("metadata") or {}
+        nodes = "|".join(node_names(settings.get("langgraph_checkpoint_ns", "")))
+        name = f"{_SCOPE}{escape(nodes[-_NODE_CHARS:])}#1/model#{next(self._numbers)}"
+        asked = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
         mark = mark_of(self._execution, asked, settings.get("ls_model_name"))
         self._calls[run_id] = _Call(name, settings, time.monotonic(), mark)
         self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))

@@ -1,0 +1,44 @@
+"""Notices that a deploy has removed or renamed a node with which a run must go on.
+
+LangGraph ignores such a node. The run would complete without the rest of its work.
+"""
+
+from collections.abc import Collection, Iterator
+from typing import Any
+
+from langgraph.checkpoint.base import CheckpointTuple
+from langgraph.constants import END
+from langgraph.types import Send
+
+from .._errors import RunlogError
+from ._private import TASKS
+
+
+def divergence(saved: CheckpointTuple, nodes: Collection[str], channels: Collection[str]) -> RunlogError | None:
+    """Returns the error for a graph that cannot go on from a checkpoint."""
+    pending = [*saved.checkpoint["channel_values"].items()]
+    pending += [(channel, value) for _, channel, value in saved.pending_writes or ()]
+    for lacking in _lacking(pending, nodes, channels):
+        advice = "Keep it until the open runs have ended."
+        return RunlogError("steps_diverged", f"The run must go on with {lacking}, and this graph lacks it. {advice}")
+    return None
+
+
+def _lacking(pending: list[tuple[str, Any]], nodes: Collection[str], channels: Collection[str]) -> Iterator[str]:
+    """LangGraph has a channel for the edges to each node, and one for each edge that waits for several nodes."""
+    for channel, value in pending:
+        if channel == TASKS:
+            sends = value if isinstance(value, list) else [value]
+            yield from (f"the node {one.node}" for one in sends if isinstance(one, Send) and one.node not in nodes)
+        elif channel in channels or channel == f"branch:to:{END}":
+            continue
+        elif channel.startswith("branch:to:"):
+            yield f"the node {channel.removeprefix('branch:to:')}"
+        elif channel.startswith("join:") and _has_finished_source(value):
+            sources, _, target = channel.removeprefix("join:").rpartition(":")
+            yield f"the edge from {sources} to {target}"
+
+
+def _has_finished_source(value: Any) -> bool:
+    """A write has one name, and a checkpoint a set of names. The edge to a deferred node has a flag beside that set."""
+    return bool(value[0] if isinstance(value, list | tuple) and value else value)
