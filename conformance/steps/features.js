@@ -119,4 +119,4 @@ export const features = [
 ];
 
 /** The methods that only Python has, and what JavaScript uses for the same work. */
-export const onlyPython = { "Client.append": "log.record", "Client.drain_on": "process.on with log.drain", "Run.race": "Promise.race" };
+export const onlyPython = { "Client.append": "log.record", "Client.drain_on": "process.on with log.drain", "Run.race": "Promise.race", "Client.state": "the STATE_SNAPSHOT of log.connect" };

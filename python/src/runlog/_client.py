@@ -21,7 +21,7 @@ from ._check import Checked, check
 from ._cluster._access import read_access
 from ._cluster._changes import EDITS, follow_changes, sync_runs
 from ._cluster._following import follow_thread
-from ._cluster._history import read_history
+from ._cluster._history import read_history, read_state
 from ._cluster._levels import CHANGES, DAILY_WORK, ENDINGS, JOBS, LIFETIMES, Levels
 from ._cluster._lists import Filter, Metadata, period_of, query_of, read_rows
 from ._cluster._nodes import Nodes, logger, milliseconds, run_path, schedule_path, thread_path
@@ -677,6 +677,10 @@ class Client:
             await self._levels.require(LIFETIMES, "a page of a history")
         history = await read_history(self._nodes, self._tenant.in_cluster(thread_id), turns, before)
         return cast(History, self._received(history))
+
+    async def state(self, thread_id: str) -> Any:
+        """Returns AG-UI's shared state on the branch of `history`. Without a state, it is an empty dict."""
+        return await read_state(self._nodes, self._tenant.in_cluster(thread_id))
 
     def threads(
         self,

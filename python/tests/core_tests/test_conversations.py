@@ -19,6 +19,20 @@ async def echo(run: runlog.Run) -> Any:
     return [run.run_id, run.thread_id]
 
 
+async def test_the_state_is_that_of_the_newest_branch(stage: Stage) -> None:
+    async def note(run: runlog.Run) -> None:
+        delta = [{"op": "add", "path": "/" + run.messages[-1]["content"], "value": {"runId": run.run_id}}]
+        await run.step("note", lambda step: step.emit({"type": "STATE_DELTA", "delta": delta}))
+
+    assert await stage.log.state(stage.thread_id) == {}
+    a, b = [(await stage.turn(note, text)).run_id for text in "ab"]
+    assert await stage.log.state(stage.thread_id) == {"a": {"runId": a}, "b": {"runId": b}}
+    await stage.take(note, c := await stage.ask("c", parent_run_id=a))
+    tenant, _, thread_id = stage.thread_id.partition(":")
+    async with runlog.Client(stage.cluster.urls, tenant=tenant) as log:
+        assert await log.state(thread_id) == {"a": {"runId": a}, "c": {"runId": c}}
+
+
 async def test_the_history_is_the_branch_of_the_newest_run(stage: Stage) -> None:
     async def after(text: str, **options: Any) -> list[str]:
         await stage.take(echo, await stage.ask(text, **options))

@@ -12,19 +12,21 @@ _RUNS_PER_THREAD = 1 << 32  # the higher bits of a cursor's ordinal count other 
 
 async def read_history(nodes: Nodes, thread_id: str, turns: int | None, before: str | None) -> Json:
     """Returns the branch of the newest run that has had its turn."""
-    thread = page = await nodes.read(thread_path(thread_id), messages="false", limit=1)
-    while True:
-        begun = (run for run in page["runs"] if not run.get("skipped") and run.get("wait", {}).get("for") != "thread")
-        if run := next(begun, thread.get("activeRun")):
-            branch = await nodes.read(run_path(run["runId"], "/transcript"), scope="branch", turns=turns, before=before)
-            older = {"nextCursor": branch["nextCursor"]} if "nextCursor" in branch else {}
-            questions = _asked_by(branch["runIds"], thread)
-            if older or before:
-                questions = _on_page(questions, branch["messages"], is_newest=not before)
-            return {"messages": branch["messages"], "interrupts": questions, **older}
-        if not page.get("nextCursor"):
-            return {"messages": [], "interrupts": []}
-        page = await nodes.read(thread_path(thread_id), messages="false", limit=100, before=page["nextCursor"])
+    thread, run_id = await _read_newest_run(nodes, thread_id)
+    if run_id is None:
+        return {"messages": [], "interrupts": []}
+    branch = await nodes.read(run_path(run_id, "/transcript"), scope="branch", turns=turns, before=before)
+    older = {"nextCursor": branch["nextCursor"]} if "nextCursor" in branch else {}
+    questions = _asked_by(branch["runIds"], thread)
+    if older or before:
+        questions = _on_page(questions, branch["messages"], is_newest=not before)
+    return {"messages": branch["messages"], "interrupts": questions, **older}
+
+
+async def read_state(nodes: Nodes, thread_id: str) -> Any:
+    """Returns AG-UI's shared state on the branch of `read_history`."""
+    _, run_id = await _read_newest_run(nodes, thread_id)
+    return {} if run_id is None else (await nodes.read(run_path(run_id, "/state"), scope="branch"))["state"]
 
 
 async def read_branch(nodes: Nodes, run_id: str, **query: Any) -> Json:
@@ -69,6 +71,18 @@ async def has_deleted_runs(nodes: Nodes, thread_id: str, patience: float) -> boo
         page = await nodes.read(path, messages="false", limit=1000, before=before, patience=patience)
         kept, before = kept + len(page["runs"]), page.get("nextCursor")
     return kept < created
+
+
+async def _read_newest_run(nodes: Nodes, thread_id: str) -> tuple[Json, str | None]:
+    """Returns a thread without its messages, and the id of the newest run that has had its turn."""
+    thread = page = await nodes.read(thread_path(thread_id), messages="false", limit=1)
+    while True:
+        begun = (run for run in page["runs"] if not run.get("skipped") and run.get("wait", {}).get("for") != "thread")
+        if run := next(begun, thread.get("activeRun")):
+            return thread, run["runId"]
+        if not page.get("nextCursor"):
+            return thread, None
+        page = await nodes.read(thread_path(thread_id), messages="false", limit=100, before=page["nextCursor"])
 
 
 def _on_page(questions: list[Json], messages: list[Json], *, is_newest: bool) -> list[Json]:
