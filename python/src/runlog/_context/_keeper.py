@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Any
 
 from .._errors import RunlogError
 from .._events import Json, to_bytes
@@ -19,12 +20,16 @@ class Keeper:
 
     The record of a tool that has changed the object gets the member `context`. It has the name of the `tool`, and
     either the reason why the change is `lost`, or the `changes` and the attempts of the tools that still ran `beside`.
+    It also says if the change `lasts`.
     """
 
     def __init__(self, execution: Execution, context: object) -> None:
         self._execution, self._context = execution, context
         self._running: dict[Attempt, list[Node]] = {}  # the states from which a host may apply the tool's changes
         self._restored: dict[str, Json] = {}
+        self.lasts = False
+        """Whether later runs of the branch begin with the changes."""
+        self.has_changed = False
 
     @contextmanager
     def watching(self, attempt: Attempt, tool: str) -> Iterator[None]:
@@ -35,7 +40,8 @@ class Keeper:
         finally:
             olds, now = self._running.pop(attempt), snapshot(self._context)
             if stored := self._describe(attempt, olds, now):
-                attempt.members["context"] = {"tool": tool, **stored}
+                attempt.members["context"] = {"tool": tool, **stored} | ({"lasts": True} if self.lasts else {})
+                self.has_changed = True
                 for states in self._running.values():
                     states.append(now)
 
@@ -47,18 +53,19 @@ class Keeper:
             self._apply(stored)
         except Exception as error:
             raise self._execution.fail(context_lost(f"tool {stored.get('tool')}", error)) from error
-        self._restored[record.get("step", "")] = stored
+        self._restored[record.get("step", "")], self.has_changed = stored, True
+        for states in self._running.values() if self.lasts else ():  # a later run applies this record, too
+            states.append(snapshot(self._context))
 
     def _describe(self, attempt: Attempt, olds: list[Node], now: Node) -> Json:
         others = {other: states for other, states in self._running.items() if not attempt.is_inside(other)}
         try:
-            if not (changes := changes_between(olds, now)):
+            if not (changes := changes_between(olds, now, whole_lists=self.lasts)):
                 return {}
             if others:  # the change can build on what they had done before this tool began. No record has that yet
                 states = dict.fromkeys(state for states in (olds, *others.values()) for state in states)
-                changes = changes_between([*states], now)
-            if len(to_bytes(changes)) > _MAX_BYTES:
-                raise Unstorable(f"it has more than {_MAX_BYTES} bytes")
+                changes = changes_between([*states], now, whole_lists=self.lasts)
+            check_size(changes)
         except Unstorable as error:  # the tool has had its effect, so this host goes on
             return {"lost": str(error)}
         except Exception as error:
@@ -82,6 +89,13 @@ def keeper_of(execution: Execution, context: object) -> Keeper:
     """Returns the keeper that all tools of a run share for an object."""
     keepers: dict[int, Keeper] = execution.integrations.setdefault(Keeper, {})
     return keepers.setdefault(id(context), Keeper(execution, context))
+
+
+def check_size(changes: list[Any]) -> list[Any]:
+    """Returns changes that fit into a step record, or raises Unstorable."""
+    if len(to_bytes(changes)) > _MAX_BYTES:
+        raise Unstorable(f"it has more than {_MAX_BYTES} bytes")
+    return changes
 
 
 def context_lost(writer: object, error: Exception) -> RunlogError:

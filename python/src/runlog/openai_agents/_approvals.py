@@ -70,11 +70,15 @@ class Approvals:
             details["metadata"] = {METADATA: call, **metadata}
             self._execution.note({"interrupt": {"id": id, "reason": "tool_approval", **details}})
 
-    async def answered(self) -> RunState[Any] | None:
-        """Returns the state that this run's answers continue, with their decisions. It also restores the context."""
+    async def answered(self, *, context_lasts: bool) -> RunState[Any] | None:
+        """Returns the state that this run's answers continue, with their decisions.
+
+        It also restores the context, unless that lasts. Such a context can have newer changes of later turns.
+        """
         if not (turn := await self._take()):
             return None
-        self._restore(turn.value)
+        if not context_lasts:
+            self._restore(turn.value)
         self._late.placed, self._decisions = turn.value["late"], turn.decisions
         self.call_id = next(iter(turn.decisions.values())).call_id
         state = await load_state(turn.value["state"], self._agent, self._context)

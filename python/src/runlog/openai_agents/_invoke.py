@@ -11,6 +11,7 @@ from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
 from .._attachments import attachments_of
+from .._context._lasting import LastingContexts
 from .._conversation import LEFT_OUT, without_untrusted
 from .._events import needs_metadata
 from .._options import check_names, flag_of
@@ -41,6 +42,7 @@ async def invoke(
     *,
     no_repeat: Collection[str | FunctionTool] = (),
     start_with_last_agent: bool = False,
+    start_with_last_context: bool = False,
     steer: bool = False,
     allow_untrusted_instructions: bool = False,
     approvals_need: Literal["write"] | None = None,
@@ -56,6 +58,9 @@ async def invoke(
     `allow_untrusted_instructions`, the model also gets the system and developer messages of tickets that may not write.
     After `tool_timeout`, a call of a tool fails, and the model gets that as its result. `options` go to `Runner.run`.
 
+    With `start_with_last_context`, `context` first gets what tools have changed in the earlier runs of the branch, also
+    in stopped and failed ones. All its other fields keep their values, and are not stored.
+
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
     settings of each model call. Equal ones are stored once in a run.
 
@@ -69,12 +74,15 @@ async def invoke(
     needs, timeout = needs_metadata(approvals_need), timeout_of(tool_timeout, "tool_timeout")
     context = given.context if isinstance(given := options.get("context"), RunContextWrapper) else given
     stores = flag_of(store_instructions, "store_instructions")
+    if flag_of(start_with_last_context, "start_with_last_context") and context is None:
+        raise ValueError("start_with_last_context needs a context, such as context={}")
     caller = Caller(run._execution, await checked_names(no_repeat, agent, context), timeout, stores)
     check_run(agent, config, options, caller.no_repeat)
     display, outer = Display(run._execution), current_step()
     invocation = Invocation(caller, config, agent, display=display)
     copies = Copies(invocation, lambda model: DurableModel(model, invocation, display, outer))
     copies.agent(agent)  # checks it, and the agents to which it hands off
+    lasts = start_with_last_context and await run._execution.shared(LastingContexts).load(context)
 
     messages = run.messages if allow_untrusted_instructions else without_untrusted(run.messages)
     first = _named(agent, await read_last_handoff(run._execution, messages), agent) if start_with_last_agent else agent
@@ -92,7 +100,7 @@ async def invoke(
     late = LateMessages(invocation, run.messages, steer=steer)
     late.guardrails = [*first.input_guardrails, *(config.input_guardrails or ())]
     approvals = Approvals(run, agent, context, late)
-    if state := await approvals.answered():
+    if state := await approvals.answered(context_lasts=lasts):
         later = after_call(messages, approvals.call_id)
         if any(message["role"] == "assistant" for message in later) and not approvals.must_go_back():
             first, input = _named(agent, last_handoff(later), current_agent(state)), await history()
