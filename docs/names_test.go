@@ -31,7 +31,8 @@ func TestGoNames(t *testing.T) {
 	for path, atLeast := range map[string]int{"internals/journey.md": 60, "internals/architecture.md": 10} {
 		text, checked := page(t, path), 0
 		for _, m := range slices.Concat(arrow.FindAllStringSubmatch(text, -1), codeSpan.FindAllStringSubmatch(text, -1)) {
-			for word := range strings.FieldsFuncSeq(m[1], func(r rune) bool { return strings.ContainsRune(" ,:()[]", r) }) {
+			line := strings.ReplaceAll(m[1], "<br>", " ")
+			for word := range strings.FieldsFuncSeq(line, func(r rune) bool { return strings.ContainsRune(" ,:()[]", r) }) {
 				if !goName.MatchString(word) || slices.Contains(otherWords, word) {
 					continue
 				}

@@ -54,7 +54,7 @@ func TestManual(t *testing.T) {
 	h := start(t)
 	page := string(h.must(200, "GET", "/docs/howto/alarms/no-leader.md", "").body)
 	page += string(h.must(200, "GET", "/docs/reference/metrics.md", "").body)
-	for _, part := range []string{"<title>Monitor a cluster – runlog</title>", `<h3 id="runlognoleader">`, "<nav>", "<td><code>runlog_gateway_request_seconds</code></td>\n<td>route, status</td>"} {
+	for _, part := range []string{"<title>Monitor a cluster – runlog</title>", `<h3 id="runlognoleader">`, `aria-current="page">Metrics<`, "<td><code>runlog_gateway_request_seconds</code></td>\n<td>route, status</td>"} {
 		if !strings.Contains(page, part) {
 			t.Errorf("the page has no %s:\n%s", part, page)
 		}

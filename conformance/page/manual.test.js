@@ -1,5 +1,5 @@
 // @ts-check
-// The manual that a node serves: its search and its tables of contents.
+// The manual that a node serves: its search, its lists of pages and sections, its code and its diagrams.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { accessible, darkAndNarrow, open, stop } from "./stage.js";
@@ -33,6 +33,67 @@ test("the keyboard leads from the web UI through the search to a section of the 
 
   await page.getByRole("navigation", { name: "On this page" }).getByRole("link", { name: "From a file" }).press("Enter");
   await page.locator("h3:target", { hasText: "From a file" }).waitFor();
+  assert.deepEqual(errors, []);
+});
+
+/** Runs in the browser, and returns the faults of a page's layout. */
+function faults() {
+  const isTooWide = (/** @type {Element} */ element) => element.scrollWidth > element.clientWidth;
+  const blocks = [...document.querySelectorAll("pre")];
+  return [
+    ...isTooWide(document.documentElement) ? ["it scrolls sideways"] : [],
+    ...blocks.filter(isTooWide).map((block) => `cut off: ${block.textContent}`),
+    ...blocks.filter((block) => /^(flowchart|sequenceDiagram)/.test(block.textContent)).map(() => "a diagram is not drawn"),
+  ];
+}
+
+/** Runs in the browser, and returns the lines of code whose text differs from that in a page's HTML. @param {string} html */
+function changedLines(html) {
+  const linesOf = (/** @type {Document} */ root) => [...root.querySelectorAll("code[data-language] > span")].map((line) => line.textContent);
+  const shown = linesOf(document);
+  return shown.length ? linesOf(new DOMParser().parseFromString(html, "text/html")).filter((line, n) => line !== shown[n]) : [];
+}
+
+test("each page of the manual fits a laptop and a phone, and asks no other host", async () => {
+  const { page, url, errors } = await open("/docs/README.md");
+  const index = await (await fetch(`${url}/llms.txt`)).text();
+  const names = [...index.matchAll(/\]\(docs\/source\/(?:docs\/)?(.+?)\)/g)].map(([, name]) => name);
+  assert.ok(names.length > 50);
+  const widths = [1280, 375];
+  for (const name of names) {
+    const response = await page.goto(`${url}/docs/${name}`);
+    assert.equal(response?.status(), 200, name);
+    assert.deepEqual(await page.evaluate(changedLines, await response.text()), [], name);
+    for (const width of widths.reverse()) { // the next page begins with the last width
+      await page.setViewportSize({ width, height: 400 });
+      assert.deepEqual(await page.evaluate(faults), [], `${name} at ${width} pixels`);
+    }
+  }
+  assert.deepEqual(errors, []);
+});
+
+test("a phone opens the list of pages, and code and diffs have readable colours", async () => {
+  const { page, errors } = await open("/docs/internals/journey.md", { prepare: darkAndNarrow });
+  assert.equal(await page.locator(".diagram svg").count(), 2);
+  await accessible(page);
+  const pages = page.getByRole("navigation", { name: "Pages" });
+  assert.equal(await pages.isVisible(), false);
+  await page.getByRole("button", { name: "Pages" }).click();
+  await pages.getByText("Frontends").click();
+  await pages.getByRole("link", { name: "Add runlog to your app" }).click();
+  await page.waitForURL("**/howto/your-app.md");
+  for (const colorScheme of /** @type {const} */ (["dark", "light"])) {
+    await page.emulateMedia({ colorScheme });
+    const colours = await page.evaluate(() => ["pre", ".hljs-keyword", ".hljs-comment", ".hljs-addition", ".hljs-deletion"]
+      .map((selector) => getComputedStyle(/** @type {Element} */ (document.querySelector(selector))).color));
+    assert.equal(new Set(colours).size, colours.length);
+    await accessible(page);
+  }
+  const wrapped = page.locator("pre", { hasText: "// lib/host.ts" }).first();
+  await wrapped.selectText();
+  assert.equal(await page.evaluate(() => String(getSelection()).trim()), (await wrapped.textContent())?.trim());
+  await page.setViewportSize({ width: 1280, height: 800 });
+  assert.equal(await pages.locator("[aria-current]:visible").innerText(), "Add runlog to your app");
   assert.deepEqual(errors, []);
 });
 

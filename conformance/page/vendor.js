@@ -20,6 +20,9 @@ const files = Object.entries({
   "dompurify/dompurify.js": "dompurify/dist/purify.es.mjs",
   "ansi_up/LICENSE": "ansi_up/LICENSE",
   "ansi_up/ansi_up.js": "ansi_up/ansi_up.js",
+  "highlight.js/LICENSE": "highlight.js/LICENSE",
+  "highlight.js/highlight.js": "highlight.js/es/highlight.min.js",
+  "highlight.js/nginx.js": "highlight.js/es/languages/nginx.min.js",
 });
 
 /** The modules that the page imports. A declaration beside each of them takes its types from npm. */
@@ -30,6 +33,8 @@ const modules = Object.entries({
   "marked/marked": 'export * from "marked";',
   "dompurify/dompurify": 'export { default } from "dompurify";',
   "ansi_up/ansi_up": 'export * from "ansi_up";',
+  "highlight.js/highlight": "declare const hljs: any; export default hljs;", // its build for browsers has no types
+  "highlight.js/nginx": "declare const nginx: unknown; export default nginx;",
 });
 
 /**

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"net/http"
 	"path"
 	"strings"
@@ -47,7 +48,7 @@ func getManualPage(c *gin.Context, name string) error {
 	if content, err = manual.Render(file, content); err != nil {
 		return err
 	}
-	return sendManual(c, ".html", content)
+	return sendManualPage(c, content)
 }
 
 func getManualSource(c *gin.Context, file string) error {
@@ -64,7 +65,7 @@ func getManualSearch(c *gin.Context) error {
 	if err != nil {
 		return err
 	}
-	return sendManual(c, ".html", page)
+	return sendManualPage(c, page)
 }
 
 // getManualIndex is GET /llms.txt.
@@ -76,6 +77,19 @@ func getManualIndex(c *gin.Context) error {
 	return sendManual(c, ".txt", index)
 }
 
+// manualRules limit what a page of the manual can load.
+const manualRules = "default-src 'none'; script-src 'self'; img-src 'self'; style-src 'unsafe-inline'; form-action 'self'"
+
+// sendManualPage sends HTML, after it has added the version to its addresses of the web UI's files.
+func sendManualPage(c *gin.Context, page []byte) error {
+	site, err := loadSite()
+	if err != nil {
+		return err
+	}
+	const assets = ".." + siteAssets
+	return sendManual(c, ".html", bytes.ReplaceAll(page, []byte(assets), []byte(assets+site.build+"/")))
+}
+
 // sendManual sends a part of the manual, with the type of a file name's extension.
 func sendManual(c *gin.Context, extension string, content []byte) error {
 	h := c.Writer.Header()
@@ -83,7 +97,7 @@ func sendManual(c *gin.Context, extension string, content []byte) error {
 	switch extension {
 	case ".html":
 		h.Set("Content-Type", "text/html; charset=utf-8")
-		h.Set("Content-Security-Policy", "default-src 'none'; img-src 'self'; style-src 'unsafe-inline'; form-action 'self'")
+		h.Set("Content-Security-Policy", manualRules)
 	case ".md":
 		h.Set("Content-Type", "text/markdown; charset=utf-8")
 	case ".png":

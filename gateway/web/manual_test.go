@@ -22,13 +22,13 @@ import (
 func behindProxy(t *testing.T) *httptest.Server {
 	router := gin.New()
 	API{}.Routes(func(method, path string, _ request.Need, handle request.Handler) {
-		router.Handle(method, "/runlog"+path, func(c *gin.Context) {
+		router.Handle(method, path, func(c *gin.Context) {
 			if err := handle(c); err != nil {
 				t.Error(err)
 			}
 		})
 	})
-	proxy := httptest.NewServer(router)
+	proxy := httptest.NewServer(http.StripPrefix("/runlog", router))
 	t.Cleanup(proxy.Close)
 	return proxy
 }
@@ -115,7 +115,7 @@ type manualReader struct {
 	read   map[string]string
 }
 
-var linkOrPicture = regexp.MustCompile(`<(?:a href|img src)="([^"]*)"`)
+var linkOrPicture = regexp.MustCompile(`<(?:a href|img src|script type="module" src)="([^"]*)"`)
 
 // follow reads an address, and all that it links on the same site.
 func (r manualReader) follow(link string) {

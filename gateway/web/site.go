@@ -122,10 +122,11 @@ var loadSite = sync.OnceValues(func() (*site, error) {
 })
 
 // preloads returns links with which a browser loads all modules at once. Without them, it finds a module only when it
-// has read the one that imports it.
+// has read the one that imports it. Only the manual needs its own modules and the highlighter.
 func (s *site) preloads() (links []byte) {
 	for _, name := range slices.Sorted(maps.Keys(s.files)) {
-		if path.Ext(name) == ".js" {
+		ofManual := strings.HasPrefix(name, "manual/") || strings.HasPrefix(name, "libraries/highlight.js/")
+		if path.Ext(name) == ".js" && !ofManual {
 			links = fmt.Appendf(links, "<link rel=\"modulepreload\" href=%q>\n", siteAssets+name)
 		}
 	}

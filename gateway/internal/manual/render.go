@@ -12,10 +12,14 @@ import (
 // longPage is the size of the Markdown, in bytes, above which a page gets a table of contents. That is about two screens.
 const longPage = 4000
 
-// focusable lets the keyboard scroll wide blocks.
-var focusable = strings.NewReplacer("<pre>", `<pre tabindex="0">`, "<table>", `<table tabindex="0">`)
+// scrolling lets a wide table scroll, also with the keyboard.
+var scrolling = strings.NewReplacer("<table>", `<div class="table" tabindex="0"><table>`, "</table>", "</table></div>")
 
-// Render converts a page to HTML. file is its path in the repository.
+// colours is the script of a page with code. A highlighter in Go would slow down each start of the binary.
+const colours = `<script type="module" src="%s../ui/assets/manual/colours.js"></script>`
+
+// Render converts a page to HTML. file is its path in the repository. Its addresses of the web UI's files lack their
+// version.
 func Render(file string, source []byte) ([]byte, error) {
 	p, tree := parse(file, source)
 	for _, n := range descendants(tree) {
@@ -25,14 +29,17 @@ func Render(file string, source []byte) ([]byte, error) {
 	}
 	var b strings.Builder
 	if err := markdown.Renderer().Render(&b, source, tree); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("render %s: %w", file, err)
 	}
-	f := frame{title: p.title(), root: Root(nameOf(file)), main: focusable.Replace(b.String())}
+	f := frame{file: file, title: p.title(), main: scrolling.Replace(b.String())}
+	if strings.Contains(f.main, "<code data-language=") {
+		f.main += fmt.Sprintf(colours, Root(nameOf(file)))
+	}
 	if len(source) > longPage && len(p.sections) > 2 {
 		f.contents = contents(p)
 	}
-	f.footer = fmt.Sprintf(`<a href="%s">This page as Markdown</a>`, f.root+Sources+file)
-	return f.render(), nil
+	f.footer = fmt.Sprintf(`<a href="%s">This page as Markdown</a>`, Root(nameOf(file))+Sources+file)
+	return f.render()
 }
 
 // contents returns the table of contents of a page.
@@ -49,16 +56,22 @@ func contents(p page) string {
 //go:embed frame.html
 var frameHTML string
 
+//go:embed manual.css
+var style string
+
 // frame has what differs between the pages.
 type frame struct {
-	title, query           string // plain text
-	root                   string // see [Root]
+	file, title, query     string // plain text
 	contents, main, footer string // HTML
 }
 
-func (f frame) render() []byte {
+func (f frame) render() ([]byte, error) {
+	pages, err := sidebar(f.file)
+	if err != nil {
+		return nil, err
+	}
 	return []byte(strings.NewReplacer(
-		"{title}", html.EscapeString(f.title), "{query}", html.EscapeString(f.query), "{root}", f.root,
-		"{contents}", f.contents, "{main}", f.main, "{footer}", f.footer,
-	).Replace(frameHTML))
+		"{title}", html.EscapeString(f.title), "{query}", html.EscapeString(f.query), "{root}", Root(nameOf(f.file)),
+		"{style}", style, "{sidebar}", pages, "{contents}", f.contents, "{main}", f.main, "{footer}", f.footer,
+	).Replace(frameHTML)), nil
 }

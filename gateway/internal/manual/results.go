@@ -32,7 +32,7 @@ func Search(text string) ([]byte, error) {
 			nameOf(h.page.file), h.section.anchor, html.EscapeString(label), excerpt(q, h.passage))
 	}
 	b.WriteString("</ol>\n")
-	return frame{title: "Search", query: text, main: b.String()}.render(), nil
+	return frame{file: "docs/search", title: "Search", query: text, main: b.String()}.render()
 }
 
 func outcome(q query, hits int) string {

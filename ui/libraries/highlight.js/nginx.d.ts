@@ -1,0 +1,1 @@
+declare const nginx: unknown; export default nginx;
