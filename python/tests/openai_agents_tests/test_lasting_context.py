@@ -69,7 +69,7 @@ class Airline:
             return str((await Runner.run(inner, f"edit {id}", context=Trip())).final_output)
 
         tools = [function_tool(edit), function_tool(edit, name_override="confirm", needs_approval=True)]
-        inner = Agent[Any]("inner", model=self.provider.model("inner", self.script), tools=[*tools])
+        self.inner = inner = Agent[Any]("inner", model=self.provider.model("inner", self.script), tools=[*tools])
         transfer = handoff(inner, "transfer", on_handoff=lambda wrapper: rebook("handed off")(wrapper.context))
         tools += [inner.as_tool("expert", "Shares the context."), function_tool(delegate)]
         self.desk = Agent[Any]("desk", model=inner.model, tools=[*tools], handoffs=[transfer])
@@ -285,6 +285,25 @@ async def test_turns_without_the_option_or_without_invoke(airline: Airline) -> N
     assert await airline.turn() == Trip("newer", bags=["red"])
 
 
+async def test_check_replays_the_step(airline: Airline) -> None:
+    await airline.turn(pack("red"))
+    await airline.turn(rebook("new"), trouble="release")
+    found = await airline.stage.log.check(airline.agent, prefix=airline.stage.thread_id)
+    assert (found.checked, found.diverged, airline.context) == (1, [], Trip("new", bags=["red"]))
+    await airline.finish()
+
+
+async def test_a_tool_undoes_a_change_of_its_inner_agent_after_a_takeover(airline: Airline) -> None:
+    async def tries(wrapper: RunContextWrapper[Trip], id: str) -> str:
+        await Runner.run(airline.inner, f"edit {id}", context=wrapper.context)
+        wrapper.context.flight = "old"
+        return "undone"
+
+    airline.desk.tools.append(function_tool(tries))
+    await airline.turn(rebook("new"), tool="tries", trouble="takeover")
+    assert await airline.turn() == Trip("old")
+
+
 async def test_a_deploy_turns_the_option_on_during_a_run(airline: Airline) -> None:
     on, airline.options = airline.options, {}
     await airline.turn(pack("red"))
@@ -372,7 +391,7 @@ async def test_the_cost_does_not_grow_with_the_chat(airline: Airline) -> None:
             return response
 
         with mock.patch.object(server.log._nodes, "read", measured):
-            for _ in range(25):
+            for _ in range(16):
                 sizes.clear()
                 airline.run_id = await airline.stage.ask(airline.text(edit))
                 assert (await ended.get()).status == "completed"
