@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build check test e2e soak race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks frameworks-js frameworks-python prerelease release notices ci
+.PHONY: help build check test e2e soak fresh race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks frameworks-js frameworks-python prerelease release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 19
@@ -18,6 +18,9 @@ e2e: ## the second tier: real processes, faults, earlier versions, published cli
 
 soak: build ## the third tier: the Go tests of both tiers with fresh seeds and long loads (PACKAGES=./proptest/...)
 	RUNLOG_BINARY=$(CURDIR)/bin/runlog RAPID_CHECKS=2000 go test -tags e2e,soak -count 1 -p 1 -timeout 0 $(or $(PACKAGES),./...)
+
+fresh: ## the property tests, the simulation and the random programs with fresh seeds (FOR=1h ONLY=./fsm OFFSET=17)
+	@scripts/fresh.sh $(if $(OFFSET),--offset $(OFFSET),--for $(or $(FOR),1h)) $(ONLY)
 
 race: ## run the Go tests of the first two tiers under the race detector
 	./scripts/race.sh -tags e2e -timeout 0 ./...
@@ -92,8 +95,8 @@ frameworks-js: ## only those in JavaScript (SUITES="js models")
 frameworks-python: ## only those in Python
 	python/check unlocked
 
-prerelease: ## what CI leaves out: mutations, all races, and the checks of the release, deployments and benchmarks
-	.ci/prerelease
+prerelease: ## what CI leaves out: mutations, all races, and the checks of the release, deployments and benchmarks (STEPS=mutations)
+	.ci/prerelease $(STEPS)
 
 release: ## binaries, packages and checksums for a release, in dist (VERSION=v1.2.0 PLATFORM=linux/amd64)
 	cd packaging && go run ./release -version "$(VERSION)" -platform "$(PLATFORM)"

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // play writes runs into a thread. Each line is one run: its id, then words.
@@ -319,7 +320,7 @@ func TestEarlierStepsNeedWrite(t *testing.T) {
 func TestEarlierStepsPayOnce(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	for seed := range uint64(60) {
+	for _, seed := range tier.Seeds(60, 60) {
 		random, thread := rand.New(rand.NewPCG(seed, 0)), fmt.Sprintf("s%d-", seed)
 		pick := func(words ...string) string { return words[random.IntN(len(words))] }
 		script := pick("", "z call:c +@c =@c done\n") + askedToPay

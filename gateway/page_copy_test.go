@@ -59,7 +59,7 @@ func TestAPageGetsOnlyNewMessages(t *testing.T) {
 func TestKeptBranches(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	for seed := range uint64(8) {
+	for _, seed := range tier.Seeds(8, 8) {
 		random, thread := rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("t", seed, ":")
 		var page pageCopy
 		runs := []string{thread + "0"}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestOnePutASecondAndNoneWhileIdle(t *testing.T) {
@@ -210,7 +211,7 @@ func TestCopiedDisks(t *testing.T) {
 
 // TestStatusIsTrue makes random steps with a flaky bucket. After each step, the bucket must have what the status says.
 func TestStatusIsTrue(t *testing.T) {
-	for seed := range uint64(4) {
+	for _, seed := range tier.Seeds(4, 4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			withCluster(t, func(t *testing.T, c *cluster) {
 				rnd, flaky := rand.New(rand.NewPCG(seed, 0)), faultybucket.Flaky(seed, 0.3)

@@ -1,6 +1,7 @@
 // Compares runlog's projections with the published AG-UI client, event by event.
 import assert from "node:assert/strict";
 import test from "node:test";
+import { seedOffset } from "../../js/tests/stage.js";
 import { arranged, connect, known, prefixes, whole } from "./client.mjs";
 import { digest } from "./digest.mjs";
 import { fold, unique } from "./folds.mjs";
@@ -120,7 +121,8 @@ function split({ name, events }) {
 }
 
 const ofCorpus = corpus().map((r) => ({ name: r.name, events: withIds(r.events) }));
-const numbered = (count, make) => Array.from({ length: count }, (_, i) => ({ name: `seed ${i}`, events: make(i) }));
+const numbered = (count, make) =>
+  Array.from({ length: count }, (_, i) => ({ name: `seed ${seedOffset + i}`, events: make(seedOffset + i) }));
 const seeds = Number(process.env.AGUI_SEEDS ?? 100);
 
 if (recordedRuns.length === 0) test.skip("recorded runs: RUNLOG_CORPUS is not set");

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { isDeepStrictEqual } from "node:util";
+import { seedOffset } from "../../js/tests/stage.js";
 import { arranged, known, whole } from "./client.mjs";
 import { fold } from "./folds.mjs";
 import { anySequence, generate, generateLegal } from "./generate.mjs";
@@ -10,7 +11,8 @@ import { corpus, own, recordedRuns } from "./runs.mjs";
 
 const seeds = Number(process.env.AGUI_SEEDS ?? 100);
 const places = 12;
-const numbered = (count, make) => Array.from({ length: count }, (_, i) => ({ name: `seed ${i}`, events: make(i) }));
+const numbered = (count, make) =>
+  Array.from({ length: count }, (_, i) => ({ name: `seed ${seedOffset + i}`, events: make(seedOffset + i) }));
 
 // firstRun returns a recorded stream up to its first terminal event, as a log has it.
 function firstRun({ name, events }) {

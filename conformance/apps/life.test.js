@@ -16,12 +16,12 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../../js/index.js";
-import { startCluster } from "../../js/tests/stage.js";
+import { seedOffset, startCluster } from "../../js/tests/stage.js";
 import { followGuide } from "./guide.js";
 import { openSQLite, startPostgres } from "./life/databases.js";
 import { Life } from "./life/life.js";
 
-const first = Number(process.env.FIRST ?? 1), lives = Number(process.env.LIVES ?? 6), livesAtOnce = 12;
+const first = Number(process.env.FIRST ?? seedOffset + 1), lives = Number(process.env.LIVES ?? 6), livesAtOnce = 12;
 const databases = [openSQLite(), await startPostgres()];
 const cluster = await startCluster({ single: true }), [node] = cluster.urls, log = runlog(node), app = join(cluster.dir, "app");
 followGuide("Next.js", "next", app);

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { runlog } from "../../js/index.js";
-import { startCluster } from "../../js/tests/stage.js";
+import { seedOffset, startCluster } from "../../js/tests/stage.js";
 import { applySection, followGuide } from "./guide.js";
 import { openSQLite } from "./life/databases.js";
 import { withAgUi } from "./pages/ag-ui.js";
@@ -20,7 +20,7 @@ import { withTanStack } from "./pages/tanstack.js";
 
 /** @typedef {{ moves: Move[], old?: OldMessage[] }} Story */
 
-const first = Number(process.env.FIRST ?? 1), plays = Number(process.env.PLAYS ?? 2);
+const first = Number(process.env.FIRST ?? seedOffset + 1), plays = Number(process.env.PLAYS ?? 2);
 /** @type {OldMessage[]} */
 const oldChat = [{ id: "greeting", role: "assistant", content: "Welcome" }, { id: "order", role: "user", content: "Order 4711" }, { id: "noted", role: "assistant", content: "Noted" }];
 /** @type {Record<string, Story>} */

@@ -5,6 +5,7 @@ import { after, describe, it } from "node:test";
 import { callsIn, readAnswer, rebuilt } from "../../js/src/models/answer.js";
 import { readRequest } from "../../js/src/models/request.js";
 import { unpacked } from "../../js/src/models/sent.js";
+import { seedOffset } from "../../js/tests/stage.js";
 import { startMock } from "./mock.js";
 
 const mock = await startMock();
@@ -20,7 +21,10 @@ const requests = {
 };
 
 /** randomOf returns a function that gives whole numbers below its argument. */
-const randomOf = (seed) => (below) => Math.floor(((seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0) / 2 ** 32) * below);
+function randomOf(seed) {
+  seed += seedOffset;
+  return (below) => Math.floor(((seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0) / 2 ** 32) * below);
+}
 
 /** read gives a stream to the reader in pieces of the sizes that `size` returns. */
 async function read(format, stream, size = () => Infinity) {

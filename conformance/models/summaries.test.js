@@ -19,6 +19,7 @@ import { runlog } from "@runlog/client";
 import { invoke } from "@runlog/client/ai-sdk";
 import { fetchFor, historyFor } from "@runlog/client/models";
 import { jsonSchema, simulateStreamingMiddleware, stepCountIs, streamText, wrapLanguageModel } from "ai";
+import { seedOffset } from "../../js/tests/stage.js";
 import { drawChat, themes } from "./chats/draw.js";
 import { Model, digest, fillOf, limits, providers } from "./chats/providers.js";
 
@@ -102,7 +103,7 @@ async function checkLaws(agent, chat) {
   assert.ok(short.summaries > 0, "the chat has needed a summary");
 }
 
-const { CHATS, FIRST = 1 } = process.env;
+const { CHATS, FIRST = seedOffset + 1 } = process.env;
 
 /** The agents that play each theme without CHATS. */
 const quick = { work: Object.keys(agents), tools: ["ai-sdk"], photos: [] };

@@ -17,9 +17,13 @@ import { returns, sleep as takes } from "./program.js";
  * @typedef {any} Generated a job or an instruction. proptest/sim/program/program.go describes their members
  */
 
-/** generate returns the jobs of the seeds from 0 on. @param {number} count @returns {{ seed: number, job: Generated }[]} */
-export function generate(count) {
-  const command = ["run", "-buildvcs=false", "./proptest/sim/program/print", "-count", String(count), "-without", "crash"];
+/**
+ * generate returns the jobs of the seeds from `first` on.
+ * @param {number} first @param {number} count @returns {{ seed: number, job: Generated }[]}
+ */
+export function generate(first, count) {
+  const flags = ["-first", String(first), "-count", String(count), "-without", "crash"];
+  const command = ["run", "-buildvcs=false", "./proptest/sim/program/print", ...flags];
   const lines = execFileSync("go", command, { cwd: resolve(import.meta.dirname, "../.."), encoding: "utf8", maxBuffer: Infinity });
   return lines.split("\n").filter(Boolean).map((line) => JSON.parse(line));
 }

@@ -2,13 +2,13 @@
 //
 //   STEPS_LANGUAGES=Go,Python  only these languages
 //   STEPS_SEEDS=500            more random programs of each kind
-//   STEPS_FIRST_SEED=7000      other programs with outages
+//   RUNLOG_SEED_OFFSET=7000    other random programs
 //   STEPS_ONLY='habits.*drain' only the tests whose group and name match
 //   STEPS_PAIRS=all            all scenarios for all pairs of languages
 //   STEPS_WAITS=all            a kill after each write of the programs that wait, and 1,000 calls at once
 //   STEPS_LATER=old            the old packages continue the runs. This must fail
 import { after, before, describe, it } from "node:test";
-import { startCluster } from "../../js/tests/stage.js";
+import { seedOffset, startCluster } from "../../js/tests/stage.js";
 import { approvals, playApproval } from "./approvals.js";
 import { approvedCallsOf } from "./approved-calls.js";
 import { deploys, playDeploy } from "./deploys.js";
@@ -50,7 +50,7 @@ import { sleeps } from "./waits/sleeps.js";
  * @typedef {[name: string, test: (stage: Stage) => Promise<void>]} Case
  */
 
-const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_FIRST_SEED = "0", STEPS_ONLY = "", STEPS_PAIRS, STEPS_WAITS, STEPS_LATER } = process.env;
+const { STEPS_LANGUAGES, STEPS_SEEDS = "20", STEPS_ONLY = "", STEPS_PAIRS, STEPS_WAITS, STEPS_LATER } = process.env;
 const languages = allLanguages.filter((language) => STEPS_LANGUAGES?.includes(language) ?? true);
 
 /** @type {(language: Language) => Host} */
@@ -170,8 +170,7 @@ function* orders() {
 
 /** The oldest Python has no TaskGroup. @returns {Generator<Case>} */
 function* outages() {
-  for (let n = 0; n < Number(STEPS_SEEDS); n++) {
-    const seed = Number(STEPS_FIRST_SEED) + n;
+  for (let seed = 0; seed < Number(STEPS_SEEDS); seed++) {
     for (const language of languages) {
       yield [`${language}: seed ${seed}`, (stage) => playOutage(stage, seed, language === "Python" ? "newest Python" : language)];
     }
@@ -207,5 +206,5 @@ describe("steps", { concurrency: true }, () => {
   group("summaries", 15, inPairs(summariesOf, cutPairs));
   group("habits", 24, habitCells());
   group("programs with outages", 30, outages());
-  group("generated programs", 30, generate(Number(STEPS_SEEDS)).map((it) => [`seed ${it.seed}`, (stage) => playGenerated(stage, it, languages)]));
+  group("generated programs", 30, generate(seedOffset, Number(STEPS_SEEDS)).map((it) => [`seed ${it.seed}`, (stage) => playGenerated(stage, it, languages)]));
 });

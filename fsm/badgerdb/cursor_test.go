@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestCursorAgreesWithLookUp(t *testing.T) {
@@ -14,7 +16,7 @@ func TestCursorAgreesWithLookUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(tier.SeedOffset+1, 2))
 	for range 1000 {
 		key := []byte{'a' + byte(random.IntN(3)), byte(random.IntN(250))}
 		err := db.Update(func(txn *badger.Txn) error {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestPrefixesAgreeWithAnIterator(t *testing.T) {
@@ -14,7 +16,7 @@ func TestPrefixesAgreeWithAnIterator(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(tier.SeedOffset+1, 2))
 	change := func(times int) {
 		for range times {
 			key := []byte{'a' + byte(random.IntN(3)), byte(random.IntN(40)), byte(random.IntN(4))}[:2+min(1, random.IntN(4))]

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func utc(t testing.TB, text string) time.Time {
@@ -78,7 +80,7 @@ func TestDailyTimeComesOnceEachDay(t *testing.T) {
 }
 
 func TestLatestIsTheLastOfAll(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(tier.SeedOffset+1, 2))
 	for _, expression := range []string{"@every 1h0.5s", "*/20 * * * *", "30 2 * * *", "0,30 1-3 * * *", "0 9 * * MON"} {
 		for _, from := range []string{"2027-03-26T00:00:00", "2027-10-29T00:00:00"} {
 			table, err := Parse(expression, "Europe/Berlin", utc(t, from))

@@ -294,11 +294,15 @@ export function failingFetch(fault) {
  */
 export const refusal = (status, code, detail = code) => Response.json({ type: `urn:runlog:problem:${code}`, status, code, detail }, { status });
 
+/** `make fresh` sets this number to get other cases. A test that does not draw with `random` adds it to its seeds. */
+export const seedOffset = Number(process.env.RUNLOG_SEED_OFFSET ?? 0);
+
 /**
- * random returns a repeatable sequence of numbers from 0 to 1.
+ * random returns a repeatable sequence of numbers from 0 to 1. It adds `seedOffset` to the seed.
  * @param {number} seed
  */
 export function random(seed) {
+  seed += seedOffset;
   return () => {
     seed = (seed + 0x6d2b79f5) | 0;
     let t = Math.imul(seed ^ (seed >>> 15), 1 | seed);

@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func find(t *testing.T, query string, texts ...string) (Match, bool) {
@@ -68,7 +70,7 @@ func TestFind(t *testing.T) {
 // The shortcuts for single characters give the same form as Unicode's algorithms on the whole text.
 func TestCanonicalFormOfAnyScript(t *testing.T) {
 	tricky := []rune("aIi ßİıΣςйёかｶﾞ\u3099\u0301\u0307\u0345\u00a0\u00b4한하ㄱㅏㄳ\u1112\u1161\u11abक\u093c\u094d\u09c7\u09be\u0e33😀")
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(tier.SeedOffset+1, 2))
 	for range 10_000 {
 		var text []byte
 		for range 5 {

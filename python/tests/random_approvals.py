@@ -15,9 +15,10 @@ from dataclasses import dataclass
 from typing import Any
 
 import runlog
+from seeds import seeds
 from stage import Stage, question
 
-SEEDS = range(int(os.environ.get("RUNLOG_APPROVALS", "3")))
+SEEDS = seeds(int(os.environ.get("RUNLOG_APPROVALS", "3")))
 ACTIONS = 16
 EDIT = 1000
 """An approver adds this to an amount."""

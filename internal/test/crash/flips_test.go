@@ -28,7 +28,7 @@ import (
 
 var (
 	flips    = flag.Int("flips", tier.Pick(6, 200), "how many files TestRottenBits damages")
-	flipSeed = flag.Uint64("flip-seed", tier.Pick[uint64](1, 0), "which ones; 0: any")
+	flipSeed = flag.Uint64("flip-seed", tier.Pick(tier.SeedOffset+1, 0), "which ones; 0: any")
 )
 
 // rotten lists the kinds of files in a node's directory.

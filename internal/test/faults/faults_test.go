@@ -35,7 +35,7 @@ func seeds() []uint64 {
 		return []uint64{*seedFlag}
 	}
 	fresh := 2 + 2*uint64(rand.Uint32())
-	return tier.Pick([]uint64{2, 7}, []uint64{fresh, fresh + 1})
+	return tier.Pick([]uint64{2*tier.SeedOffset + 2, 2*tier.SeedOffset + 7}, []uint64{fresh, fresh + 1})
 }
 
 // TestFaults lets clients use one run after the other while nemeses cause faults. Then it ends all faults, and

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func names(found []Anomaly) (names []Name) {
@@ -164,7 +165,7 @@ func TestLinearize(t *testing.T) {
 func TestBrokenHistories(t *testing.T) {
 	t.Parallel()
 	broken := map[string]int{}
-	for seed := range uint64(60) {
+	for _, seed := range tier.Seeds(60, 60) {
 		right := play(rand.New(rand.NewPCG(seed, 0)))
 		found, _ := Linearize(right, time.Minute)
 		if found = append(found, Check(right)...); found != nil {

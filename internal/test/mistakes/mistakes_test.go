@@ -144,10 +144,14 @@ func TestUsualMistakes(t *testing.T) {
 	}
 }
 
-// TestDrawnMistakes draws the procedure, the mistake and the step. It has seeds only in make faults and make soak.
+// TestDrawnMistakes draws the procedure, the mistake and the step. It has seeds only in make faults, make fresh and make soak.
 func TestDrawnMistakes(t *testing.T) {
 	t.Parallel()
-	for _, seed := range tier.Seeds(0, 80) {
+	usual := 0
+	if tier.SeedOffset != 0 {
+		usual = 2
+	}
+	for _, seed := range tier.Seeds(usual, 80) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			procedure := draw(r, slices.Sorted(maps.Keys(procedures)))

@@ -3,4 +3,5 @@
 //   - go test ./... runs the quick tests. With -short, it leaves out those that are [Long].
 //   - make e2e runs the tests in files with the build tag e2e.
 //   - make soak runs both kinds with the build tag soak: with many fresh seeds and long loads.
+//   - make fresh runs the tests that take a seed in their usual sizes, with a [SeedOffset].
 package tier

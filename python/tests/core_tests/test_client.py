@@ -17,6 +17,7 @@ from proxy import proxy, refusal
 import ledger
 import runlog
 from cluster import REPOSITORY, Cluster, free_ports
+from seeds import seeds
 from stage import Stage, question, until
 
 STARTED, FINISHED = {"type": "RUN_STARTED"}, {"type": "RUN_FINISHED"}
@@ -138,7 +139,7 @@ def test_no_framework_is_imported() -> None:
     subprocess.run([sys.executable, "-c", check], cwd=REPOSITORY / "python/src", check=True)
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 async def test_each_event_is_stored_once_if_answers_get_lost(stage: Stage, seed: int) -> None:
     chance, run_id = random.Random(seed), str(uuid.uuid4())
     with proxy(stage.cluster.urls[0], lambda *_: chance.choice(["before", "after", (502, b""), None, None])) as url:

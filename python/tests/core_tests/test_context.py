@@ -23,6 +23,7 @@ import pytest
 from runlog._context._changes import apply_changes, changes_between
 from runlog._context._snapshot import snapshot
 from runlog._context._values import Unstorable
+from seeds import seeds
 
 
 class Size(enum.Enum):
@@ -145,7 +146,7 @@ def test_what_is_not_data_cannot_be_stored(value: object) -> None:
         stored({}, lambda context: context.update(new=value))
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", seeds(20))
 def test_random_changes(seed: int) -> None:
     chance = random.Random(seed)
 

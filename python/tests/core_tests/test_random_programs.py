@@ -10,6 +10,7 @@ import pytest
 
 import runlog
 from runlog.testing import Effect, crash_test
+from seeds import seeds
 
 Part = Callable[[runlog.Run, Effect], Awaitable[Any]]
 _SIMPLE = ("text", "tool", "effect", "once", "flaky", "fails", "sleep", "inbox", "changed", "race", "child")
@@ -61,7 +62,7 @@ def generate(chance: random.Random, name: str, depth: int) -> Part:
     return part
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("PROGRAMS", "3"))))
+@pytest.mark.parametrize("seed", seeds(int(os.environ.get("PROGRAMS", "3"))))
 @pytest.mark.usefixtures("kit")
 async def test_a_correct_program(seed: int) -> None:
     program = generate(random.Random(seed), "s", 2)

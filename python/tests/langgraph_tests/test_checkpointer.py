@@ -12,6 +12,7 @@ from langgraph.checkpoint.memory import InMemorySaver
 import ledger
 import runlog
 from runlog.langgraph import checkpointer
+from seeds import seeds
 from stage import INTERRUPTED, Stage
 
 THREADS, NAMESPACES = ["t1", "t2"], ["", "child:1"]
@@ -75,7 +76,7 @@ async def compare(chance: random.Random, savers: list[Any]) -> None:
         assert {one.checkpoint["id"]: one for one in got} == {one.checkpoint["id"]: one for one in expected}
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 async def test_random_operations_in_several_runs(stage: Stage, seed: int) -> None:
     chance, model, versions = random.Random(seed), InMemorySaver(), iter(range(1, 1000))
 

@@ -15,6 +15,7 @@ from langgraph.types import Command, interrupt
 
 import runlog
 from runlog.langgraph import invoke
+from seeds import seeds
 from stage import Stage, question
 
 REPLIES = {"Card": "Saved", "Pay": "Sure?"}
@@ -160,7 +161,7 @@ async def test_an_entrypoint_whose_messages_have_no_ids(stage: Stage, kept: int)
     assert outcome.result["heard"] == [*texts[:kept], "New"]
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("RUNLOG_CHATS", "20"))))
+@pytest.mark.parametrize("seed", seeds(int(os.environ.get("RUNLOG_CHATS", "20"))))
 async def test_the_state_is_that_of_the_kept_turns(stage: Stage, seed: int) -> None:
     chance = random.Random(seed)
     texts = chance.choices(["Yes", "Yes", "Go", "Pay", "Fine"], k=chance.randint(2, 5))

@@ -27,6 +27,7 @@ from workers import WORKERS, Noted
 
 import runlog
 from runlog.langgraph import invoke
+from seeds import seeds
 from stage import Stage
 
 TURNS = 8
@@ -203,9 +204,8 @@ class App:
     async def _reload(self, newest: Turn) -> None:
         expected = []
         for turn in (one for one in newest.branch() if one.number >= self._move):
-            expected += (
-                [turn.text] if turn.status == "failed" or turn in self.without_reply else [turn.text, turn.reply]
-            )
+            has_reply = turn.status != "failed" and turn not in self.without_reply
+            expected += [turn.text, turn.reply] if has_reply else [turn.text]
         messages = (await self._stage.log.history(self._thread_id))["messages"]
         texts = [one for one in messages if one["role"] != "tool" and not one.get("toolCalls")]
         chat = [
@@ -214,7 +214,7 @@ class App:
         assert [one["content"] for one in chat] == expected
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("RUNLOG_CHATS", "3"))))
+@pytest.mark.parametrize("seed", seeds(int(os.environ.get("RUNLOG_CHATS", "3"))))
 @pytest.mark.parametrize("build", [with_tools, with_guard, with_workers, as_entrypoint])
 async def test_the_model_gets_the_same_requests(stage: Stage, build: Any, seed: int) -> None:
     turns, middle = draw(seed)

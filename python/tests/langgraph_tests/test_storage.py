@@ -14,6 +14,7 @@ from langgraph.types import Send
 
 import runlog
 from runlog.langgraph._format import Format, Value
+from seeds import seeds
 from stage import Stage, question
 
 
@@ -89,7 +90,7 @@ async def test_a_missing_run_is_named(stage: Stage, deleted: int, named_as_paren
     assert ids[deleted] in str(error)
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", seeds(20))
 def test_a_reader_gets_each_value_that_was_written(seed: int) -> None:
     chance, writer, reader, data = random.Random(seed), Format(), Format(), b""
     for _ in range(30):

@@ -16,6 +16,7 @@ import pytest
 
 import runlog
 from runlog.models import transport_for
+from seeds import seeds
 from stage import Stage
 
 Point = Callable[[], Awaitable[None]]
@@ -164,6 +165,6 @@ async def test_each_item_gets_its_own_result_or_check_has_said_why_not(
         except Exception as error:
             raise AssertionError(f"seed {seed}, {edit}: {job}") from error
 
-    seen = await asyncio.gather(*map(play, range(int(os.environ.get("DEPLOY_SEEDS", "60")))))
+    seen = await asyncio.gather(*map(play, seeds(int(os.environ.get("DEPLOY_SEEDS", "60")))))
     assert {*seen} >= {"each item has its result", "check has found the divergence", "check has found the swap"}
     assert re.search(r"The step \w+#\d+ is called earlier", warned.text)

@@ -21,9 +21,10 @@ from runlog.models._answer import Reception, calls_in, reply_of
 from runlog.models._display import Display
 from runlog.models._request import ModelRequest, model_request
 from runlog.models._sent import unpacked
+from seeds import seeds
 from stage import Stage
 
-SEEDS = range(int(os.environ.get("STREAM_SEEDS", 8)))
+SEEDS = seeds(int(os.environ.get("STREAM_SEEDS", 8)))
 HELLO = [{"role": "user", "content": "Hello"}]
 REQUESTS = {
     "openai": ("/chat/completions", {"model": "m", "messages": HELLO, "stream_options": {"include_usage": True}}),

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // stream turns a short form into events, one for each word. A word is a kind, then "=subject", then "@run".
@@ -83,7 +85,7 @@ func TestLayout(t *testing.T) {
 // If all events name their runs, any mixture of runs is divided into these runs.
 func TestLayoutOfMixedRuns(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(100) {
+	for _, seed := range tier.Seeds(100, 100) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var (
 			words []string
@@ -117,7 +119,7 @@ func TestLayoutOfMixedRuns(t *testing.T) {
 func TestLayoutLosesNothing(t *testing.T) {
 	t.Parallel()
 	kinds := strings.Fields("start start finish error x call=c result=c say=m text=m chunk=m")
-	for seed := range uint64(500) {
+	for _, seed := range tier.Seeds(500, 500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var words string
 		for range 10 {
