@@ -1,0 +1,34 @@
+name: Prepare the machine
+description: Installs the tools that the checks need.
+
+inputs:
+  node-version:
+    description: The version of Node.js. The default is the oldest that the package supports.
+    default: "20"
+
+runs:
+  using: composite
+  steps:
+    - name: Make room for the caches of Go, npm and conda
+      shell: bash
+      run: sudo rm -rf /usr/local/lib/android
+    - uses: actions/setup-go@v6
+      with:
+        go-version-file: go.mod
+        cache: false # it would also keep the results of tests
+    - uses: actions/setup-node@v6
+      with:
+        node-version: ${{ inputs.node-version }}
+    # python/environment installs its own version of uv, with the python3 of this machine.
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        init-shell: none
+    - name: Install the npm that wrote the lock files
+      shell: bash
+      run: npm install --global npm@11
+    - name: Let the tests of faults and agents create their own networks
+      shell: bash
+      run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+    - name: Name the browser, because Ubuntu packages Chromium only as a snap
+      shell: bash
+      run: echo CHROMIUM=/usr/bin/google-chrome >>"$GITHUB_ENV"
