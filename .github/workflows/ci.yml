@@ -1,4 +1,5 @@
 # All checks are in .ci/run. This file prepares one machine for each of its steps.
+# Main runs all steps. A pull request runs those that .ci/choose prints for its paths.
 name: CI
 
 on:
@@ -22,10 +23,36 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 2 # a pull request is checked out as a merge, whose first parent is its base
           persist-credentials: false
       - id: list
         shell: bash
-        run: .ci/run --list | jq --raw-input --null-input --raw-output '"steps=\([inputs])"' >>"$GITHUB_OUTPUT"
+        run: |
+          if [ "$GITHUB_EVENT_NAME" = pull_request ]; then
+            git diff --name-only --no-renames HEAD^ HEAD | .ci/choose
+          else
+            .ci/run --list
+          fi | jq --raw-input --null-input --raw-output '"steps=\([inputs])"' >>"$GITHUB_OUTPUT"
+
+  # Go keeps the results of tests in its build cache. So only this job, which runs no test, saves that cache.
+  build:
+    if: github.event_name == 'push'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/prepare
+      - run: .ci/run build
+      - uses: actions/cache/save@v4
+        with:
+          path: |
+            ~/go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/runlog/binaries
+          key: build-${{ github.sha }}
 
   step:
     name: ${{ matrix.step }}
@@ -41,31 +68,14 @@ jobs:
         with:
           fetch-depth: 0 # tests build earlier commits
           persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: go.mod
-          cache: false # it would also keep the results of tests
-      - uses: actions/setup-node@v6
-        with:
-          node-version: 20 # the oldest that the package supports
-      # python/environment installs its own version of uv, with the python3 of this machine.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-      - name: Install the npm that wrote the lock files
-        run: npm install --global npm@11
-      - name: Make room for the caches of Go, npm and conda
-        run: sudo rm -rf /usr/local/lib/android
-      - name: Let the tests of faults and agents create their own networks
-        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - uses: ./.github/actions/prepare
       - name: Run the Go tests of the second tier as root, because some mount disks or create networks
         if: matrix.step == 'go'
-        run: sudo env "PATH=$PATH" CI=true .ci/run go
+        run: sudo env "PATH=$PATH" "XDG_CACHE_HOME=$HOME/.cache" "GOMODCACHE=$(go env GOMODCACHE)" CI=true .ci/run go
       - if: matrix.step != 'go'
         run: .ci/run "$STEP"
         env:
           STEP: ${{ matrix.step }}
-          CHROMIUM: /usr/bin/google-chrome # Ubuntu packages Chromium only as a snap
 
   # A rule for the branch needs to require only this job.
   checks:

@@ -23,18 +23,9 @@ jobs:
         with:
           fetch-depth: 0 # tests build earlier commits
           persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: go.mod
-          cache: false
-      - uses: actions/setup-node@v6
+      - uses: ./.github/actions/prepare
         with:
           node-version: 22
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-      - name: Install the same npm as CI
-        run: npm install --global npm@11
       - run: make "$TARGET"
         env:
           TARGET: frameworks-${{ matrix.language }}

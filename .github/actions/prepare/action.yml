@@ -1,5 +1,5 @@
 name: Prepare the machine
-description: Installs the tools that the checks need.
+description: Installs the tools that the checks need, and restores the newest build of main.
 
 inputs:
   node-version:
@@ -16,6 +16,15 @@ runs:
       with:
         go-version-file: go.mod
         cache: false # it would also keep the results of tests
+    # The job `build` of ci.yml saves this cache, with the same paths. That job runs no test.
+    - uses: actions/cache/restore@v4
+      with:
+        path: |
+          ~/go/pkg/mod
+          ~/.cache/go-build
+          ~/.cache/runlog/binaries
+        key: build-${{ github.sha }}
+        restore-keys: build-
     - uses: actions/setup-node@v6
       with:
         node-version: ${{ inputs.node-version }}
