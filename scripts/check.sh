@@ -5,12 +5,13 @@
 #   scripts/check.sh HEAD~3    what differs from another commit
 #
 # A Go file gets the tests of its package. A file in JavaScript or Python gets the tests that have its name, or its folder's name.
-# If there is none, it gets a general test of its package.
+# If there is none, it gets a general test of its package. The end lists the files without a test of their own.
 set -euo pipefail
 shopt -s nullglob
 cd "$(dirname "$0")/.."
 
 commands=()
+untested=()
 
 # plan adds a command, unless it is planned already.
 plan() {
@@ -20,6 +21,11 @@ plan() {
     [ "$planned" != "$command" ] || return 0
   done
   commands+=("$command")
+}
+
+# no_test notes that no planned test is about a file.
+no_test() { # file, the command that tests it
+  untested+=("$1: run $2")
 }
 
 # nearest prints the nearest folder above a path that has a file of some pattern. It prints . if there is none.
@@ -55,6 +61,18 @@ test_javascript() { # file
   node --experimental-vm-modules --test --test-force-exit --test-reporter=dot "$(basename "$1")"
 }
 
+# check_go_tests notes a file that the quick tests of its package cannot cover.
+check_go_tests() { # file
+  local folder later='^//go:build .*(e2e|soak)'
+  folder=$(dirname "$1")
+  [[ $1 != */testdata/* ]] || folder=${1%%/testdata/*}
+  if grep -qsE "$later" "$1"; then
+    no_test "$1" "make e2e PARTS=go PACKAGES=./$folder"
+  elif [ -z "$(grep -LE "$later" /dev/null "$folder"/*_test.go | sed 1d)" ]; then
+    no_test "$1" "make test e2e"
+  fi
+}
+
 plan_go() { # file
   plan lint_go "$(nearest "$1" '*.go')"
   plan test_go "$(nearest "$1" '*_test.go')"
@@ -72,10 +90,11 @@ plan_javascript() { # file, the suite that lints it
   tests=("conformance/$2"/{"$name","$folder"}.test.*js)
   [ "$2" != js ] || tests+=(js/tests/{"$name","$folder"}.test.*js)
   if [ ${#tests[@]} = 0 ]; then
+    no_test "$1" "conformance/run $2"
     case $1 in
     js/*) tests=(js/tests/steps.test.js) ;;
     ui/*) tests=(conformance/page/host.test.js) ;;
-    *) echo "no short test for $1: use conformance/run $2" && return ;;
+    *) return ;;
     esac
   fi
   for test in "${tests[@]}"; do plan test_javascript "$test"; done
@@ -91,11 +110,13 @@ plan_python() { # file
   */openai_agents*) suite=openai_agents general=agents ;;
   esac
   plan python/check lint
-  for test in "tests/${suite}_tests"/test_{"${name#_}","${folder#_}","$general"}.py; do
+  for test in "tests/${suite}_tests"/test_{"${name#_}","${folder#_}"}.py; do
     [ -f "python/$test" ] || continue
     plan python/check newest pytest --quiet "$test"
     return
   done
+  no_test "$1" python/check
+  plan python/check newest pytest --quiet "tests/${suite}_tests/test_$general.py"
 }
 
 # plan_declarations plans the tests that compare the code with its lists of names, and with the manual.
@@ -118,7 +139,10 @@ plan_declarations() { # file
 plan_file() {
   case $1 in
   go.mod | go.sum) plan go test -short ./... ;;
-  */testdata/* | *.go) plan_go "${1/\/testdata\/*//testdata}" ;;
+  */testdata/* | *.go)
+    plan_go "${1/\/testdata\/*//testdata}"
+    check_go_tests "$1"
+    ;;
   docs/openapi.*) plan go test ./gateway -run OpenAPI ;;
   *.md | docs/*) plan test_go docs ;;
   python/requirements/*)
@@ -129,16 +153,21 @@ plan_file() {
   *.py | python/*.toml) plan_python "$1" ;;
   ui/*) plan_javascript "$1" page ;;
   js/* | examples/research/*) plan_javascript "$1" js ;;
-  .github/*) plan .ci/source scripts ;;
+  .ci/choose* | scripts/suites.sh) plan .ci/source scripts ;;
+  .github/*)
+    plan .ci/source scripts
+    no_test "$1" "the workflow on GitHub"
+    ;;
   *)
     local suite
     suite=$(cut -d / -f 2 <<<"$1")
     if grep -qs '^#!.*bash$' "$1"; then
       plan .ci/source scripts
+      no_test "$1" "the script"
     elif [[ $1 = conformance/* && -f conformance/$suite/package.json ]]; then
       plan_javascript "$1" "$suite"
     else
-      echo "no quick check for $1: use .ci/run"
+      no_test "$1" .ci/run
     fi
     ;;
   esac
@@ -152,7 +181,7 @@ while IFS= read -r -d '' file; do
   plan_file "$file"
   plan_declarations "$file"
 done < <(git diff -z --name-only --no-renames "$base" && git ls-files -z --others --exclude-standard)
-if [ ${#commands[@]} = 0 ]; then
+if [ ${#commands[@]} = 0 ] && [ ${#untested[@]} = 0 ]; then
   echo "nothing was checked. If your change is already committed on main, run: make check BASE=HEAD~1"
   exit
 fi
@@ -160,7 +189,7 @@ fi
 set +e
 trap 'exit 130' INT # go test handles Ctrl-C, so bash would go on
 failed=()
-for command in "${commands[@]}"; do
+for command in ${commands[@]+"${commands[@]}"}; do
   printf '== %s(%ds)\n' "$command" "$SECONDS"
   (
     set -e
@@ -168,8 +197,13 @@ for command in "${commands[@]}"; do
   )
   [ $? = 0 ] || failed+=("${command% }")
 done
+[ ${#untested[@]} = 0 ] || printf '== found no test for %s\n' "${untested[@]}"
 if [ ${#failed[@]} != 0 ]; then
   printf '== failed: %s\n' "${failed[@]}"
   exit 1
+fi
+if [ ${#untested[@]} != 0 ]; then
+  printf '== nothing failed, but not all changed files have a test (%ds)\n' "$SECONDS"
+  exit
 fi
 printf '== passed (%ds)\n' "$SECONDS"
