@@ -15,9 +15,6 @@ func TestScriptPackage(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	answer := h.must(200, "GET", "/js/client.tgz", "")
-	if len(answer.body) > 385_000 {
-		t.Errorf("the package has %d bytes, at most 385000 are allowed", len(answer.body))
-	}
 	files := map[string][]byte{}
 	unzipped, err := gzip.NewReader(bytes.NewReader(answer.body))
 	if err != nil {

@@ -24,15 +24,17 @@ def record_bytes(stage: Stage, run_id: str) -> int:
     return sum(len(json.dumps(event, separators=(",", ":"))) for event in wrapped)
 
 
-async def test_100_turns_take_at_most_three_times_the_transcript(stage: Stage) -> None:
+async def test_the_records_of_100_turns_grow_linearly(stage: Stage) -> None:
     agent, chance = graphs.runs(graphs.chat()), random.Random(1)
     asked = [chance.randbytes(150).hex() + (" !weather" if turn % 2 else "") for turn in range(100)]
     outcomes = [await stage.turn(agent, text) for text in asked]
     sizes = [record_bytes(stage, outcome.run_id) for outcome in outcomes]
     transcript = len(stage.cluster.http.get(f"/v1/threads/{stage.thread_id}/transcript").content)
     print(f"records: {sum(sizes)} bytes, transcript: {transcript} bytes, turns 3 and 4: {sizes[2:4]}")
-    assert sum(sizes) <= 3 * transcript
+    # If each turn stored the earlier messages again, the second half would be three times as large as the first.
+    assert sum(sizes[50:]) < 1.2 * sum(sizes[:50])
     assert sum(sizes[90:]) < 1.3 * sum(sizes[10:20])
+    assert sum(sizes) < 4 * transcript  # about 3 is usual, and a new release of LangGraph can add fields
     assert await stage.contents() == [message.text for message in outcomes[-1].result["messages"]]
 
 
