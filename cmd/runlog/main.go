@@ -14,12 +14,12 @@ import (
 	"syscall"
 
 	"github.com/alecthomas/kong"
-	"github.com/gin-gonic/gin"
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/bench"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/cmd/runlog/internal/demo"
+	"github.com/runlog/runlog/gateway"
 	"github.com/runlog/runlog/internal/webproxy"
 )
 
@@ -92,7 +92,7 @@ var errReportedUsage = errors.New("wrong configuration")
 
 func main() {
 	abortOnCrash()
-	gin.SetMode(gin.ReleaseMode) // otherwise Gin prints warnings to stdout
+	gateway.SilenceRouter()
 	ctx, stop := untilSignal()
 	code := run(ctx, os.Args[1:], &cli.Terminal{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
 	stop()

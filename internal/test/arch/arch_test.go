@@ -128,7 +128,7 @@ var homes = map[string][]string{
 	"github.com/hashicorp/raft-boltdb":     {"raftlog/logstore"},
 	"github.com/hashicorp/raft-wal":        {"raftlog/logstore"},
 	"go.etcd.io/bbolt":                     {"raftlog/logstore"},
-	"github.com/gin-gonic/gin":             {"gateway", "cmd/runlog"},
+	"github.com/gin-gonic/gin":             {"gateway"},
 	"github.com/minio/":                    {"archive/bucket"},
 	"github.com/parquet-go/":               {"archive/tables"},
 	"github.com/yuin/goldmark":             {"gateway/internal/manual"},

@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"sort"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -20,6 +21,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/localnode"
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
@@ -120,8 +122,11 @@ func TestDeleteLongThread(t *testing.T) {
 		t.Error(err)
 	}
 	t.Logf("%d runs deleted in %v", *threadRuns, time.Since(start).Round(time.Millisecond))
-	time.Sleep(3 * time.Second) // give the nodes time to write the state
 	g.Settle("n1", "n2", "n3")
+	for _, n := range g.Nodes {
+		before := flushes(t, n) // the next flush may have begun before the deletion
+		await.Until(t, n.ID+" has written its state", func() bool { return flushes(t, n) >= before+2 })
+	}
 	stop()
 	other.Wait()
 	t.Logf("appends of somebody else meanwhile: %s", spread(appends))
@@ -129,6 +134,16 @@ func TestDeleteLongThread(t *testing.T) {
 	for range g.Client.Runs(t.Context(), event.RunQuery{Prefix: "old-"}) {
 		t.Fatal("a run is still there")
 	}
+}
+
+// flushes returns how often a node has written its state to the disk.
+func flushes(t *testing.T, n *localnode.Node) (count int) {
+	t.Helper()
+	_, value, _ := strings.Cut(answers(t, n, 200, "GET", "/metrics", ""), "\nrunlog_flush_seconds_count ")
+	if _, err := fmt.Sscan(value, &count); err != nil {
+		t.Fatalf("%s does not count its flushes: %v", n.ID, err)
+	}
+	return count
 }
 
 // purgeBeside measures appends, first without a purge, then while all but one of the ended runs are purged. It
