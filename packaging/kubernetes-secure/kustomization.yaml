@@ -1,4 +1,5 @@
 # The three nodes with TLS and access control. Create their Secrets first, as docs/howto/kubernetes.md shows.
+# This variant restarts running pods, so apply it to them only while all are ready.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../kubernetes]

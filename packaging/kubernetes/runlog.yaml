@@ -63,7 +63,7 @@ spec:
     - {name: raft, port: 5437, targetPort: raft}
     - {name: metrics, port: 9437, targetPort: metrics}
 ---
-# Two of three nodes must run, so at most one may be stopped for maintenance.
+# Two of three nodes must run, so at most one may be evicted, as by kubectl drain. This does not limit a rollout.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -108,7 +108,8 @@ metadata:
 spec:
   serviceName: runlog-nodes
   replicas: 3
-  # No node is ready before a majority runs, so all must start together.
+  # No node is ready before a majority runs, so all must start together. With this policy, a rollout can delete a pod
+  # while another one is down. So apply a change or restart the pods only while all of them are ready.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: runlog}
