@@ -40,7 +40,6 @@ var Moved = map[string]string{
 	"howto/run-in-containers.md":       "howto/cluster.md#containers-and-kubernetes",
 	"howto/run-three-nodes.md":         "howto/cluster.md",
 	"howto/secure-a-cluster.md":        "howto/secure.md",
-	"howto/upgrade.md":                 "howto/cluster.md#upgrade",
 	"howto/when-a-disk-is-full.md":     "howto/repair.md#a-full-disk",
 
 	// Alarms.
