@@ -11,16 +11,28 @@ import (
 	"sync"
 )
 
-// Routes returns [OpenAPI] as Markdown: the routes, grouped by their tags, and a section for each schema.
+// Routes returns [OpenAPI] as Markdown: the routes, grouped by their tags, their shared parameters, and a section for each
+// schema.
 var Routes = sync.OnceValue(func() string {
 	var api document
 	if err := json.Unmarshal(OpenAPI, &api); err != nil {
 		panic(err) // the document is part of the binary, and a test reads it
 	}
+	routes := api.routes()
+	var shared SharedRows
+	for _, r := range routes {
+		shared.Add("`"+r.title+"`", r.parameters)
+	}
 	var b strings.Builder
 	for _, tag := range api.Tags {
-		fmt.Fprintf(&b, "## Routes: %s\n\n%s\n\n%s", tag.Name, Text(tag.Description), api.routesOf(tag.Name))
+		fmt.Fprintf(&b, "## Routes: %s\n\n%s\n\n", tag.Name, Text(tag.Description))
+		for _, r := range routes {
+			if slices.Contains(r.Tags, tag.Name) {
+				b.WriteString(api.describe(r, &shared))
+			}
+		}
 	}
+	b.WriteString(sharedParameters(&shared))
 	b.WriteString("## Schemas\n\n")
 	for _, name := range slices.Sorted(maps.Keys(api.Components.Schemas)) {
 		s := api.Components.Schemas[name]
@@ -77,25 +89,31 @@ type schema struct {
 	Minimum, Maximum  json.Number
 }
 
-// routesOf returns a section for each operation with a tag.
-func (d *document) routesOf(tag string) string {
-	var b strings.Builder
-	for _, route := range slices.Sorted(maps.Keys(d.Paths)) {
-		item := d.Paths[route]
+// route is an operation with its method and path, and with the rows of its parameters.
+type route struct {
+	*operation
+	title      string
+	parameters [][]string
+}
+
+// routes returns all operations, by their paths.
+func (d *document) routes() (all []route) {
+	methods := []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"}
+	for _, pattern := range slices.Sorted(maps.Keys(d.Paths)) {
+		item := d.Paths[pattern]
 		for i, op := range []*operation{item.Get, item.Head, item.Post, item.Put, item.Patch, item.Delete} {
-			if op != nil && slices.Contains(op.Tags, tag) {
-				fmt.Fprintf(&b, "### %s %s\n\n", []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"}[i], Text(route))
-				b.WriteString(d.describe(op, item.Parameters))
+			if op != nil {
+				rows := d.rowsOf(slices.Concat(item.Parameters, op.Parameters))
+				all = append(all, route{op, methods[i] + " " + pattern, rows})
 			}
 		}
 	}
-	return b.String()
+	return all
 }
 
-// describe returns the text of an operation. shared are the parameters of its path.
-func (d *document) describe(op *operation, shared []parameter) string {
-	var rows [][]string
-	for _, p := range slices.Concat(shared, op.Parameters) {
+// rowsOf returns a row for each parameter that is not part of the path.
+func (d *document) rowsOf(parameters []parameter) (rows [][]string) {
+	for _, p := range parameters {
 		if p.Ref != "" {
 			p = d.Components.Parameters[path.Base(p.Ref)]
 		}
@@ -103,7 +121,25 @@ func (d *document) describe(op *operation, shared []parameter) string {
 			rows = append(rows, []string{name(p.Name, p.Required), p.In, p.Schema.kind(), Text(p.Description)})
 		}
 	}
-	text := Text(op.Summary+" "+op.Description) + "\n\n" + Table([]string{"parameter", "in", "type", "meaning"}, rows)
+	return rows
+}
+
+// sharedParameters returns the section with the parameters of several routes.
+func sharedParameters(shared *SharedRows) string {
+	return "## Shared parameters\n\nA route names those that it takes. " +
+		"If a name has several rows, the first one holds unless a later one lists the route.\n\n" +
+		Table([]string{"parameter", "in", "type", "meaning", "in all routes but"}, shared.Common()) +
+		Table([]string{"parameter", "in", "type", "meaning", "only in"}, shared.Shared())
+}
+
+// describe returns the section of a route.
+func (d *document) describe(op route, shared *SharedRows) string {
+	own, names := shared.Split(op.parameters)
+	text := fmt.Sprintf("### %s\n\n%s\n\n", Text(op.title), Text(op.Summary+" "+op.Description))
+	text += Table([]string{"parameter", "in", "type", "meaning"}, own)
+	if len(names) > 0 {
+		text += "[Shared parameters](#shared-parameters): " + strings.Join(names, ", ") + ".\n\n"
+	}
 	if len(op.RequestBody.Content) > 0 {
 		text += "**Body.** " + op.RequestBody.text()
 	}

@@ -82,33 +82,55 @@ func metricsOfNewNode(t *testing.T) *prometheus.Registry {
 	return <-registry
 }
 
+const flagsHead = "# Commands and flags\n\n`--help` prints the same texts. [Command line](cli.md) has the rules that all commands share.\n\n"
+
 // commandReference returns the page with all commands and flags.
 func commandReference() string {
-	var b strings.Builder
-	b.WriteString("# Commands and flags\n\n`--help` prints the same texts. [Command line](cli.md) has the rules that all commands share.\n\n")
-	for _, command := range newParser(new(commandLine)).Model.Leaves(true) {
-		b.WriteString(describeCommand(command))
+	commands := newParser(new(commandLine)).Model.Leaves(true)
+	var shared docs.SharedRows
+	for _, command := range commands {
+		name, flags := flagsOf(command)
+		shared.Add("`"+name+"`", flags)
 	}
+	var b strings.Builder
+	b.WriteString(flagsHead + "## Flags of most commands\n\nThe sections of the commands leave these out.\n\n")
+	b.WriteString(docs.Table([]string{"flag", "environment", "default", "meaning", "in all commands but"}, shared.Common()))
+	for _, command := range commands {
+		b.WriteString(describeCommand(command, &shared))
+	}
+	b.WriteString("## Shared flags\n\nA command names those that it takes. ")
+	b.WriteString("If a flag has several rows, the first one holds unless a later one lists the command.\n\n")
+	b.WriteString(docs.Table([]string{"flag", "environment", "default", "meaning", "only in"}, shared.Shared()))
 	return b.String()
 }
 
-// describeCommand returns the section of a command, with the flags of its group but without the global ones.
-func describeCommand(command *kong.Node) string {
-	var rows [][]string
-	for _, arg := range command.Positional {
-		rows = append(rows, []string{"`" + arg.Summary() + "`", "", docs.Text(arg.Default), docs.Text(arg.Help)})
-	}
-	name := ""
+// flagsOf returns the name of a command and the rows of its flags, with those of its group but without the global ones.
+func flagsOf(command *kong.Node) (name string, rows [][]string) {
 	for node := command; node.Parent != nil; node = node.Parent {
-		name = " " + node.Name + name
+		name = node.Name + " " + name
 		for _, flag := range node.Flags {
 			if !flag.Hidden {
 				rows = append(rows, describeFlag(flag))
 			}
 		}
 	}
-	table := docs.Table([]string{"argument or flag", "environment", "default", "meaning"}, rows)
-	return fmt.Sprintf("## runlog%s\n\n%s\n\n%s", name, docs.Text(command.Help+" "+command.Detail), table)
+	return strings.TrimSpace(name), rows
+}
+
+// describeCommand returns the section of a command.
+func describeCommand(command *kong.Node, shared *docs.SharedRows) string {
+	var arguments [][]string
+	for _, arg := range command.Positional {
+		arguments = append(arguments, []string{"`" + arg.Summary() + "`", "", docs.Text(arg.Default), docs.Text(arg.Help)})
+	}
+	name, flags := flagsOf(command)
+	own, names := shared.Split(flags)
+	text := fmt.Sprintf("## runlog %s\n\n%s\n\n", name, docs.Text(command.Help+" "+command.Detail))
+	text += docs.Table([]string{"argument or flag", "environment", "default", "meaning"}, append(arguments, own...))
+	if len(names) > 0 {
+		text += "[Shared flags](#shared-flags): " + strings.Join(names, ", ") + ".\n\n"
+	}
+	return text
 }
 
 func describeFlag(flag *kong.Flag) []string {
