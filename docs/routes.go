@@ -11,8 +11,8 @@ import (
 	"sync"
 )
 
-// Routes returns [OpenAPI] as Markdown: the routes, grouped by their tags, their shared parameters, and a section for each
-// schema.
+// Routes returns [OpenAPI] as Markdown: the routes, grouped by their tags, their shared parameters, and a section for
+// each schema.
 var Routes = sync.OnceValue(func() string {
 	var api document
 	if err := json.Unmarshal(OpenAPI, &api); err != nil {

@@ -62,8 +62,8 @@ func (s *SharedRows) Common() (rows [][]string) {
 	return rows
 }
 
-// Shared returns the other rows that several sections have. If some have the same name, the most frequent one comes first,
-// and one more cell lists the sections of each later one.
+// Shared returns the other rows that several sections have. If some have the same name, the most frequent one comes
+// first, and one more cell lists the sections of each later one.
 func (s *SharedRows) Shared() (rows [][]string) {
 	for _, row := range slices.DeleteFunc(s.repeated(), s.isCommon) {
 		var onlyIn []string

@@ -11,7 +11,8 @@ func TestSharedRows(t *testing.T) {
 	server, own := []string{"server", "URL"}, []string{"limit", "bytes"}
 	runs, threads := []string{"limit", "runs"}, []string{"limit", "threads"}
 	var shared SharedRows
-	for i, rows := range [][][]string{{server, threads}, {server, threads}, {server, threads}, {server, runs}, {runs}, {own}} {
+	sections := [][][]string{{server, threads}, {server, threads}, {server, threads}, {server, runs}, {runs}, {own}}
+	for i, rows := range sections {
 		shared.Add(fmt.Sprint(i), rows)
 	}
 	for _, c := range []struct{ got, want string }{
@@ -30,7 +31,8 @@ func TestFlagsAndParametersStandOnce(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for line := range strings.Lines(page(t, "reference/flags.md") + page(t, "reference/routes.md")) {
-		if strings.HasPrefix(line, "| `-") || strings.Contains(line, " | query | ") || strings.Contains(line, " | header | ") {
+		isParameter := strings.Contains(line, " | query | ") || strings.Contains(line, " | header | ")
+		if isParameter || strings.HasPrefix(line, "| `-") {
 			if seen[line] {
 				t.Errorf("this row is repeated: %s", line)
 			}

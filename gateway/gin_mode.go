@@ -6,8 +6,8 @@ import (
 	"github.com/gin-gonic/gin"
 )
 
-// SilenceRouter keeps Gin from printing warnings to standard output while it serves requests. This holds for all uses of Gin in
-// the process, so only a main function should call it.
+// SilenceRouter keeps Gin from printing warnings to standard output while it serves requests. This holds for all uses
+// of Gin in the process, so only a main function should call it.
 func SilenceRouter() { gin.SetMode(gin.ReleaseMode) }
 
 // ginMode is held while a gateway has changed Gin's mode.

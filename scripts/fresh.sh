@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the tests that take a seed, each time with a fresh offset for their seeds. It goes on after a failure, and prints the
-# command that repeats it. A target is a Go package or a test file of another language.
+# Runs the tests that take a seed, each time with a fresh offset for their seeds. It goes on after a failure, and prints
+# the command that repeats it. A target is a Go package or a test file of another language.
 #
 #   scripts/fresh.sh --for 1h               rounds of all targets, each in a new order. The last target may end later
 #   scripts/fresh.sh --for 10m ./fsm        only some targets
@@ -34,7 +34,8 @@ seconds_in() { # a time such as 90s, 10m or 1h
 
 test_go() { # package
   local names
-  names=$(grep -lE "$seeded_go" "$1"/*_test.go | xargs sed -nE 's/^func (Test\w*)\(\w+ \*testing\.T\).*/\1/p' | paste -sd '|')
+  names=$(grep -lE "$seeded_go" "$1"/*_test.go |
+    xargs sed -nE 's/^func (Test\w*)\(\w+ \*testing\.T\).*/\1/p' | paste -sd '|')
   [ -n "$names" ] || fail "$1 has no test in the files that take a seed"
   # Without a fail file, rapid draws only from its seed.
   RAPID_SEED=$RUNLOG_SEED_OFFSET RAPID_NOFAILFILE=true go test -tags e2e -count 1 -timeout 15m -run "^($names)\$" "$1"

@@ -82,7 +82,8 @@ func metricsOfNewNode(t *testing.T) *prometheus.Registry {
 	return <-registry
 }
 
-const flagsHead = "# Commands and flags\n\n`--help` prints the same texts. [Command line](cli.md) has the rules that all commands share.\n\n"
+const flagsHead = "# Commands and flags\n\n" +
+	"`--help` prints the same texts. [Command line](cli.md) has the rules that all commands share.\n\n"
 
 // commandReference returns the page with all commands and flags.
 func commandReference() string {
@@ -94,13 +95,14 @@ func commandReference() string {
 	}
 	var b strings.Builder
 	b.WriteString(flagsHead + "## Flags of most commands\n\nThe sections of the commands leave these out.\n\n")
-	b.WriteString(docs.Table([]string{"flag", "environment", "default", "meaning", "in all commands but"}, shared.Common()))
+	heads := []string{"flag", "environment", "default", "meaning"}
+	b.WriteString(docs.Table(append(heads, "in all commands but"), shared.Common()))
 	for _, command := range commands {
 		b.WriteString(describeCommand(command, &shared))
 	}
 	b.WriteString("## Shared flags\n\nA command names those that it takes. ")
 	b.WriteString("If a flag has several rows, the first one holds unless a later one lists the command.\n\n")
-	b.WriteString(docs.Table([]string{"flag", "environment", "default", "meaning", "only in"}, shared.Shared()))
+	b.WriteString(docs.Table(append(heads, "only in"), shared.Shared()))
 	return b.String()
 }
 
@@ -121,7 +123,8 @@ func flagsOf(command *kong.Node) (name string, rows [][]string) {
 func describeCommand(command *kong.Node, shared *docs.SharedRows) string {
 	var arguments [][]string
 	for _, arg := range command.Positional {
-		arguments = append(arguments, []string{"`" + arg.Summary() + "`", "", docs.Text(arg.Default), docs.Text(arg.Help)})
+		usage := "`" + arg.Summary() + "`"
+		arguments = append(arguments, []string{usage, "", docs.Text(arg.Default), docs.Text(arg.Help)})
 	}
 	name, flags := flagsOf(command)
 	own, names := shared.Split(flags)

@@ -52,7 +52,8 @@ func TestCheckNamesFilesWithoutTest(t *testing.T) {
 		"Makefile":                         false,
 	} {
 		out, err := check(t, changed, "eval() { true; }") // no planned command runs
-		named, passed := strings.Contains(out, "== found no test for "+changed+": run "), strings.Contains(out, "== passed")
+		named := strings.Contains(out, "== found no test for "+changed+": run ")
+		passed := strings.Contains(out, "== passed")
 		if err != nil || named == hasTest || passed != hasTest {
 			t.Errorf("%s has a test: %t. The check returned %v after\n%s", changed, hasTest, err, out)
 		}

@@ -144,7 +144,8 @@ func TestUsualMistakes(t *testing.T) {
 	}
 }
 
-// TestDrawnMistakes draws the procedure, the mistake and the step. It has seeds only in make faults, make fresh and make soak.
+// TestDrawnMistakes draws the procedure, the mistake and the step. It has seeds only in make faults, make fresh and
+// make soak.
 func TestDrawnMistakes(t *testing.T) {
 	t.Parallel()
 	usual := 0

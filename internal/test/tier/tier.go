@@ -18,11 +18,13 @@ func Pick[T any](usual, soak T) T {
 	return usual
 }
 
-// SeedOffset is the value of RUNLOG_SEED_OFFSET, or 0. A test adds it to its fixed seeds, so that make fresh gets other cases.
+// SeedOffset is the value of RUNLOG_SEED_OFFSET, or 0. A test adds it to its fixed seeds, so that make fresh gets other
+// cases.
 var SeedOffset, _ = seedFrom("RUNLOG_SEED_OFFSET")
 
-// Seeds returns usual seeds, from [SeedOffset] on. In make soak it adds fresh seeds until there are soak of them. Put the seed
-// into the name of the subtest: if RUNLOG_SEED is set, Seeds returns only that seed, so a failure can be repeated.
+// Seeds returns usual seeds, from [SeedOffset] on. In make soak it adds fresh seeds until there are soak of them. Put
+// the seed into the name of the subtest: if RUNLOG_SEED is set, Seeds returns only that seed, so a failure can be
+// repeated.
 func Seeds(usual, soak int) []uint64 {
 	if seed, ok := seedFrom("RUNLOG_SEED"); ok {
 		return []uint64{seed}
