@@ -18,6 +18,7 @@ type Joined struct {
 	names       Names
 	run, thread string // JSON strings
 	view        clientView
+	streams     runStreams
 }
 
 // Join returns a Joined for a client that joins a run. transcript must contain the events up to the point where the
@@ -36,7 +37,12 @@ func (j *Joined) Event(raw []byte) [][]byte { return j.Tell(j.names.Event(raw)) 
 func (j *Joined) Named(raw []byte) []byte { return j.names.Event(raw) }
 
 // Tell returns what to send to the client for an event that already has the ids of the snapshot.
-func (j *Joined) Tell(raw []byte) [][]byte {
+func (j *Joined) Tell(raw []byte) [][]byte { return j.convert(raw, true) }
+
+// add returns what to send to the client for an event that the run does not have.
+func (j *Joined) add(raw []byte) [][]byte { return j.convert(raw, false) }
+
+func (j *Joined) convert(raw []byte, ofRun bool) [][]byte {
 	e, err := event.ParseEvent(raw)
 	switch {
 	case errors.Is(err, event.ErrTooLarge): // a snapshot can be larger than an event
@@ -52,7 +58,10 @@ func (j *Joined) Tell(raw []byte) [][]byte {
 	}
 	var before [][]byte
 	if !j.view.started && f.typ != event.TypeRunStarted && f.typ != event.TypeRunError {
-		before = j.Tell([]byte(`{"type":"RUN_STARTED"}`))
+		before = j.add([]byte(`{"type":"RUN_STARTED"}`))
+	}
+	if ofRun {
+		before = append(before, j.restoreStream(&f)...)
 	}
 	return append(before, j.pair(&f)...)
 }
@@ -71,7 +80,7 @@ func (j *Joined) pair(f *fields) [][]byte {
 		f.parse(j.identified(f))
 	case event.TypeRunFinished:
 		for _, end := range v.ends() {
-			before = append(before, j.Tell(end)...)
+			before = append(before, j.add(end)...)
 		}
 		f.parse(j.identified(f))
 	case event.TypeTextMessageChunk, event.TypeToolCallChunk, event.TypeReasoningMessageChunk:
@@ -85,7 +94,7 @@ func (j *Joined) pair(f *fields) [][]byte {
 			if !v.knows(f) {
 				return j.leaveOut(f)
 			}
-			before = j.Tell(startOf(f)) // more text of a message that has ended
+			before = j.add(startOf(f)) // more text of a message that has ended
 		}
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd, event.TypeReasoningEnd, event.TypeToolCallEnd:
 		if v.spans.open[keyOfSpan(f)] == nil {
@@ -119,7 +128,7 @@ func (j *Joined) chunk(f *fields) (out [][]byte) {
 		key := keyOfSpan(f)
 		if v.spans.open[key] != nil { // it continues as chunks
 			for _, end := range v.ends(key) {
-				out = append(out, j.Tell(end)...)
+				out = append(out, j.add(end)...)
 			}
 		}
 		if ln := v.lanes.holding(key); ln != nil && f.has(fSubagent) && string(f.key(fSubagent)) != ln.owner {
@@ -142,12 +151,11 @@ func (j *Joined) chunk(f *fields) (out [][]byte) {
 }
 
 // leaveOut returns what a client gets instead of an event that it cannot accept. This is usually nothing. But if the
-// event would end a stream of chunks, the client gets an empty change of the state, which also ends the stream.
+// event would end a stream of chunks, the client gets another event that ends it.
 func (j *Joined) leaveOut(f *fields) (out [][]byte) {
 	for _, ln := range slices.Clone(j.view.lanes.open) {
 		if f.typ == event.TypeRunStarted || f.typ != event.TypeSubagentStarted && ln.owner == string(f.key(fSubagent)) {
-			change := appendMember([]byte(`{"type":"STATE_DELTA","delta":[]`), "subagentRunId", ln.sub)
-			out = append(out, j.Tell(append(change, '}'))...)
+			out = append(out, j.endStream(ln)...)
 		}
 	}
 	return out

@@ -74,8 +74,7 @@ func (v *clientView) isOpen(f *fields) bool {
 // holding returns the lane whose stream is the text or call with that key.
 func (l *lanes) holding(key spanKey) *lane {
 	for _, ln := range l.open {
-		if ln.key == key.id && (ln.kind == streamText && key.kind == spanText || ln.kind == streamTool && key.kind == spanCall ||
-			ln.kind == streamReasoning && key.kind == spanReasoning) {
+		if ln.span() == key {
 			return ln
 		}
 	}
