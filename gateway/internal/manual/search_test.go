@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +15,7 @@ func TestFind(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]string{
-		"Sub-path":                 "reference/operations.md#proxies",
+		"Sub-path":                 "reference/operations.md#base-path-or-sub-path",
 		"delete a run":             "howto/delete.md#delete-a-run",
 		"extra data":               "howto/your-app.md#2-let-the-route-create-a-run",
 		"troubleshooting":          "howto/repair.md#repair-a-cluster",
@@ -28,17 +29,60 @@ func TestFind(t *testing.T) {
 		"upgrade without downtime": "howto/cluster.md#rolling-upgrade",
 		"count tokens and dollars": "howto/inspect.md#count-tools-and-tokens",
 		"OpenAI Agents SDK":        "python/README.md#openai-agents-sdk",
+
+		"high memory usage":                 "reference/limits.md#high-memory-usage",
+		"disk space not freed after delete": "reference/retention.md#when-disk-space-is-freed",
+		"number of retries for one step":    "howto/steps.md#retry-a-step-with-backoff",
+		"rename a thread":                   "howto/chat.md#rename-a-thread-or-change-its-metadata",
+		"Cloudflare R2":                     "reference/operations.md#s3-compatible-object-storage",
 	} {
-		hits := find(newQuery(text, entries), entries)
-		var first []string
-		for _, h := range hits[:min(len(hits), 3)] {
-			first = append(first, nameOf(h.page.file)+"#"+h.section.anchor)
-		}
-		if !slices.Contains(first, want) {
+		if first := firstHits(text, entries); !slices.Contains(first, want) {
 			t.Errorf("%q finds %v, want %s", text, first, want)
 		}
 	}
 }
+
+// Nine in ten questions find their answer. Each new section moves the ranks of others, so a few may miss it.
+//
+// A line of testdata/questions.txt has a section and a question that it answers (model-labelled). The subjects come from
+// public issues of similar systems. The manual was edited for these questions, so new ones are found less often.
+func TestQuestions(t *testing.T) {
+	t.Parallel()
+	entries, err := allEntries()
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.ReadFile("testdata/questions.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var asked, missed int
+	for line := range strings.Lines(string(file)) {
+		want, text, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if !slices.ContainsFunc(entries, func(e *entry) bool { return addressOf(e) == want }) {
+			t.Errorf("%q needs %s, which is no section", text, want)
+		}
+		asked++
+		if first := firstHits(text, entries); !slices.Contains(first, want) {
+			missed++
+			t.Logf("%q finds %v, want %s", text, first, want)
+		}
+	}
+	if asked == 0 || missed > asked/10 {
+		t.Errorf("%d of %d questions miss their answer", missed, asked)
+	}
+}
+
+// firstHits returns the addresses of the first three hits.
+func firstHits(text string, entries []*entry) (addresses []string) {
+	hits := find(newQuery(text, entries), entries)
+	for _, h := range hits[:min(len(hits), 3)] {
+		addresses = append(addresses, addressOf(h.entry))
+	}
+	return addresses
+}
+
+func addressOf(e *entry) string { return nameOf(e.page.file) + "#" + e.section.anchor }
 
 func TestSearchPage(t *testing.T) {
 	t.Parallel()
