@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/tier"
+	"github.com/runlog/runlog/projection"
 )
 
 func numberedRun(i int) event.RunID { return event.RunID(fmt.Sprint("r", i)) }
@@ -88,6 +90,38 @@ func TestManyRunsInParts(t *testing.T) {
 		if got := m.raws(t, numberedRun(i), 0); !slices.Equal(got, want) {
 			t.Fatalf("run %d has %q", i, got)
 		}
+	}
+}
+
+// A reader leaves checkpoints of entries that no flush has written yet.
+func TestCrashBetweenACheckpointAndTheFirstFlush(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	m := open(t, dir)
+	m.do(t, batch(t, "r", started))
+	for i := range 100 {
+		m.do(t, batch(t, "r", custom(i)))
+	}
+	if _, _, err := m.Project(t.Context(), "r", projection.KindTranscript, nil, event.ScopeRun); err != nil {
+		t.Fatal(err)
+	}
+	if m.settle(); m.bytesUnder(t, stored.KeyCheckpoint) == 0 {
+		t.Fatal("the reader has left no checkpoint")
+	}
+	m.crash(t)
+
+	m = open(t, dir)
+	if m.Applied() != 0 {
+		t.Errorf("the machine has applied %d entries, want none", m.Applied())
+	}
+	m.do(t, batch(t, "r", started))
+	m.flushNow(t)
+	if err := m.state.Store.Remove([][]byte{stored.MetaKey}); err != nil {
+		t.Fatal(err)
+	}
+	m.crash(t)
+	if _, err := Open(testConfig(dir)); !errors.Is(err, stored.ErrDamaged) {
+		t.Errorf("a flushed state without its applied index opens with %v", err)
 	}
 }
 

@@ -88,14 +88,17 @@ func (s *Store) loadWithoutNames() (Resident, error) {
 	return res, err
 }
 
-// requireEmpty refuses a store that has keys but no meta: every flush writes meta.
+// requireEmpty refuses a store that has keys but no meta: every flush writes meta. Only the checkpoints of readers
+// can come before the first flush. They are right again when Raft has replayed the log.
 func requireEmpty(txn *badger.Txn) error {
 	opt := badger.DefaultIteratorOptions
 	opt.PrefetchValues = false
 	it := txn.NewIterator(opt)
 	defer it.Close()
-	if it.Rewind(); it.Valid() {
-		return fmt.Errorf("%w: the applied index is missing", ErrDamaged)
+	for it.Rewind(); it.Valid(); it.Next() {
+		if kind := it.Item().Key()[0]; kind != KeyCheckpoint && kind != KeyThreadFold {
+			return fmt.Errorf("%w: the applied index is missing", ErrDamaged)
+		}
 	}
 	return nil
 }
