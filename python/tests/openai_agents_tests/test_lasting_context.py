@@ -18,6 +18,7 @@ from provider import Provider, Say
 
 import runlog
 from runlog.openai_agents import invoke
+from seeds import seeds
 from stage import Stage, answer, question
 
 Edit = Callable[[Any], object]
@@ -423,7 +424,7 @@ class Model:
         return Model(self.fields | {name: now for name, (was, now) in pairs.items() if was != now}, self.notes | notes)
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("CONTEXT_SEEDS", "2"))))
+@pytest.mark.parametrize("seed", seeds(int(os.environ.get("CONTEXT_SEEDS", "2"))))
 async def test_random_chats(airline: Airline, seed: int) -> None:
     draw, models, model = random.Random(seed), dict[str, Model](), Model()
     for n in range(16):
