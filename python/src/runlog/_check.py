@@ -166,7 +166,7 @@ class _Replay(Appends):
     def _is_complete(self) -> bool:
         if not (execution := self._execution) or execution.scopes.agent.behind:
             return False
-        return not execution.owes_graph or execution.is_at_new_step
+        return not execution.owes_graph or execution.skips_graph
 
     def _reordering(self, execution: Execution) -> Reordered | None:
         step = execution.scopes.agent.early_calls.reordered

@@ -153,6 +153,7 @@ async def test_check_lists_a_run_whose_agent_fails_before_its_graph(stage: Stage
 async def test_check_skips_a_graph_that_has_only_the_checkpointer(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> None:
         graph = with_edge("write").copy({"checkpointer": await checkpointer(run)})
+        await run.step("first", lambda _: None)
         await graph.ainvoke({"messages": []}, {"configurable": {"thread_id": run.thread_id}}, durability="sync")
 
     await open_run(stage, agent)

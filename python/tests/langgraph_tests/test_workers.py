@@ -1,7 +1,7 @@
 """Only the key `messages` of the outermost graph is the chat. test_random_chats.py combines these workers."""
 
 import asyncio
-from typing import Any
+from typing import Any, TypedDict
 
 import pytest
 import workers
@@ -129,13 +129,13 @@ async def test_readers_see_each_worker_as_a_subagent(stage: Stage) -> None:
     assert (first.partition("-")[0], second.partition("-")[0]) == ("n0", "n1")
 
 
-def returning_the_summary(summary: Any) -> Any:
+def returning_the_summary(summary: Any, key: str = "messages") -> Any:
     worker = researcher("log", planner(), summary)
 
     async def node(_: Noted) -> Any:
-        return {"messages": (await worker.ainvoke({"log": []}))["log"][-1:]}
+        return {key: (await worker.ainvoke({"log": []}))["log"][-1:]}
 
-    return chain(node, state=Noted).compile()
+    return chain(node, lambda state: {"messages": state["notes"]}, state=Noted).compile()
 
 
 def publishing(model: Any, form: Any = lambda message: message) -> Any:
@@ -159,6 +159,7 @@ def private_agent() -> Any:
 
 REPLIES = {
     "of a subagent": Case(lambda: returning_the_summary(Script(text="Reply"))),
+    "of a subagent, through another key": Case(lambda: returning_the_summary(Script(text="Reply"), "notes")),
     "of a private subagent": Case(lambda: returning_the_summary(private(Script(text="Reply")))),
     "of a draft": Case(lambda: publishing(Script(text="Reply")), ["Hello", True]),
     "of a private draft": Case(lambda: publishing(private(Script(text="Reply"))), ["Hello", True]),
@@ -225,6 +226,30 @@ async def test_the_error_of_a_private_call_stays_private(stage: Stage) -> None:
     tools = ToolNode([weather], messages_key="log", awrap_tool_call=durable_tools())
     outcome = await stage.turn(runs(before_reply(chain(plan, tools, state=Work).compile())), status="failed")
     assert await stage.events(outcome.run_id, "TOOL_CALL") == []
+
+
+async def test_a_result_stays_private_if_no_node_writes_its_private_call(stage: Stage) -> None:
+    async def review(_: Noted) -> Any:
+        reply = await private(planner("Secret")).ainvoke("Plan")
+        return {"notes": [await weather.ainvoke(call) for call in reply.tool_calls]}
+
+    outcome = await stage.turn(runs(before_reply(review)))
+    assert "Lima" not in str(await stage.events(outcome.run_id))
+
+
+async def test_a_host_that_replaces_the_history_keeps_the_replies_of_a_called_agent(stage: Stage) -> None:
+    class Replaced(TypedDict):
+        messages: list[Any]
+
+    agent = chain(says("Done")).compile()
+
+    async def desk(state: Replaced) -> Any:
+        return await agent.ainvoke(state)
+
+    graph = chain(desk, state=Replaced).compile()
+    for text in ("One", "Two", "Three"):
+        outcome = await stage.turn(lambda run: invoke(run, graph, {"messages": run.messages}), text)
+    assert chat_of(outcome) == ["One", "Done …", "Two", "Done …", "Three", "Done …"]
 
 
 async def test_a_graph_without_messages_shows_those_of_each_key(stage: Stage) -> None:

@@ -61,8 +61,8 @@ class Execution:
         """Whether the log gets what the agent returns."""
         self.owes_graph = journal.has_graph
         """Whether the run has the records of a graph, and the agent has not come to their end yet."""
-        self.is_at_new_step = False
-        """Whether a check has held back a step that no host has finished."""
+        self.skips_graph = False
+        """Whether a check cannot compare that graph: a new step comes before it, or `invoke` does not run it."""
         self.declared: AnyAgent | None = None
         """The TypedAgent that the run is served for."""
         self.verdict = Verdict()
@@ -161,7 +161,7 @@ class Execution:
     async def admit(self, cut_off: Callable[[], bool] | None = None) -> None:
         """Returns if a step may begin. During a drain, only a step that a running step needs may do so."""
         if self.hold.only_reads:
-            self.is_at_new_step = True
+            self.skips_graph = True
             await asyncio.wait([self.hold.stopped])
             raise asyncio.CancelledError
         await self.waits.counted.wait()

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from .._events import WITHDRAWN, Json, call_events, text_start, to_bytes, withdrawal_events
-from ._input import is_call, parts_of
+from ._input import is_call, is_subagents, parts_of, writer_of
 from ._shown import Call, Shown
 
 _MAX_SNAPSHOT_BYTES = 8 << 20
@@ -28,25 +28,26 @@ class Correction(NamedTuple):
     """The new content, in LangChain's form."""
     begun: frozenset[str] = frozenset()
     """The calls that a failed run has begun. They keep the arguments that their tools got."""
-    subagent: str | None = None
-    """The `subagentRunId` that the message must have."""
+    is_of_subagent: bool = False
+    """Whether it concerns only a subagent's message in this run. That of an earlier run is not worth a snapshot."""
 
 
 def correction_events(corrections: Sequence[Correction], transcript: list[Json], run_id: str) -> list[Json]:
     """Returns the events that bring the corrections into the current transcript of a run's branch."""
     edit = _Edit(transcript, run_id)
-    for correction, message in [(one, _find(one, transcript)) for one in corrections]:
+    for correction, message in [(one, _find(one, transcript, run_id)) for one in corrections]:
         if message:
             edit.apply(correction, message)
     return edit.events()
 
 
-def _find(correction: Correction, transcript: list[Json]) -> Json | None:
+def _find(correction: Correction, transcript: list[Json], run_id: str) -> Json | None:
     before = correction.before
     if before.role == "user":
         return next((one for one in transcript if one["role"] == "user" and one["id"] == correction.id), None)
     found = [one for one in reversed(transcript) if one["role"] == before.role and _is_same(one, before)]
-    found = [one for one in found if correction.subagent in (None, one.get("subagentRunId"))]
+    if correction.is_of_subagent:
+        found = [one for one in found if is_subagents(one) and writer_of(one, [run_id])]
     return found[correction.later] if correction.later < len(found) else None
 
 

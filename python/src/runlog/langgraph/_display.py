@@ -62,6 +62,7 @@ class Display(BaseCallbackHandler):
         self._execution, self._asides, self._workers, self._withheld = execution, asides, workers, withheld
         self._lock = threading.RLock()
         self._answers: dict[uuid.UUID, _Answer] = {}
+        self._private: dict[uuid.UUID, str] = {}  # the graph of each model call that readers do not see
         self._nodes: dict[uuid.UUID, str] = {}
         self._in_tools: set[uuid.UUID | None] = set()  # LangChain's runs of tools, and the runs inside them
         self._known = Known(workers, withheld)
@@ -72,9 +73,10 @@ class Display(BaseCallbackHandler):
     def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         metadata = details.get("metadata") or {}
         is_middleware = str(metadata.get("langgraph_node")).endswith(_MIDDLEWARE_NODES)  # it summarises, or checks
-        if TAG_NOSTREAM in (details.get("tags") or ()) or is_middleware:
-            return
         namespace = metadata.get("langgraph_checkpoint_ns", "")
+        if TAG_NOSTREAM in (details.get("tags") or ()) or is_middleware:
+            self._private[run_id] = namespace.rpartition("|")[0]
+            return
         subagent = self._workers.subagent_at(namespace.rpartition("|")[0])
         is_work = self._workers.has_chat and (bool(subagent) or details.get("parent_run_id") in self._in_tools)
         answer = _Answer(namespace, self._new_message(subagent), may_be_reply=not is_work)
@@ -98,7 +100,7 @@ class Display(BaseCallbackHandler):
             if answer := self._answers.get(run_id):
                 answer.graph_id = generation.message.id
             elif self._workers.has_chat:
-                self._withheld.add(shown_of(generation.message))
+                self._withhold(self._private.pop(run_id, ""), generation.message)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         with self._lock:
@@ -225,6 +227,13 @@ class Display(BaseCallbackHandler):
         mark = "interrupted" if content in (INTERRUPTED, CANCELLED, TIMED_OUT) else "failed"
         event = result_event(call_id, content, {mark: True} if message.status == "error" else None)
         return [of_subagent(event, self._workers.subagent_at(namespace))]
+
+    def _withhold(self, namespace: str, reply: BaseMessage) -> None:
+        """The results of a private reply's calls are private, too, even if no node writes that reply."""
+        self._withheld.add(shown := shown_of(reply))
+        if shown.calls:
+            with self._lock:
+                self._known.note(namespace, {"": reply}, is_checkpoint=False)
 
     def _rule_out_replies(self, new: _Answer) -> None:
         """The earlier texts of a node can be private. Parallel calls of one node, also through `Send`, are its work."""

@@ -48,8 +48,13 @@ def unseen(conversation: Sequence[Json], given: Collection[str], run_ids: Collec
     ]
 
 
+def is_subagents(message: Json) -> bool:
+    """Reports whether a subagent has written a message of the conversation."""
+    return bool(message.get("subagentRunId"))
+
+
 def _is_reply(message: Json) -> bool:
-    return message["role"] == "assistant" and not message.get("subagentRunId")
+    return message["role"] == "assistant" and not is_subagents(message)
 
 
 def writer_of(message: Json, run_ids: Collection[str]) -> str | None:

@@ -33,7 +33,7 @@ from ._contexts import Contexts
 from ._display import Display
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
-from ._input import from_conversation, is_call, owed_results, unseen, without_known
+from ._input import from_conversation, is_call, is_subagents, owed_results, unseen, without_known
 from ._late import LateMessages
 from ._old_chat import OldChat, covered_by_copy
 from ._outdated import check_decisions
@@ -50,7 +50,7 @@ from ._tool_node import check_durable, check_names
 from ._tools import ToolCalls
 from ._untracked import Limits
 from ._usage import Usage
-from ._workers import Graph, Workers, graphs_down_to, without_workers
+from ._workers import Graph, Workers, graphs_down_to, is_workers, without_workers
 
 
 async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:
@@ -58,7 +58,7 @@ async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:
 
     It raises RunlogError if an earlier run that the state needs was deleted or purged.
     """
-    await run._execution.end_check()
+    run._execution.skips_graph = True
     return Saver(await _store_of(run))
 
 
@@ -318,10 +318,10 @@ class _Invocation:
             if input is None:
                 untold = [one for one in conversation if one["id"] in lacking]
                 input, messages = {}, from_conversation(untold, conversation)
-            else:
-                messages = without_workers(input["messages"], old)
-                if goes_by_ids(self._graph.channels.get("messages")):
-                    messages = without_known(messages, conversation, old)
+            elif goes_by_ids(self._graph.channels.get("messages")):
+                messages = without_known(without_workers(input["messages"], old, is_workers), conversation, old)
+            else:  # such a state can forget a worker's reply that has been in the chat
+                messages = without_workers(input["messages"], old, is_subagents)
             input = {**input, "messages": [*owed, *self._saver.rejected.without(messages)]}
             await self._close_subgraphs({result.tool_call_id for result in owed})
         if self._store.state.effects:

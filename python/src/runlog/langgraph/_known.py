@@ -93,6 +93,7 @@ class Known:
         `answers` has the ids of what its models have said. These messages are new, also if a provider uses an id again.
         """
         changes, graph, updates = Changes(), _graph(namespace), dict[Key, _Entry]()
+        subagent = self._workers.subagent_at(namespace)
         for channel, value, is_chat in self._channels(namespace, writes):
             written = {key: (message, item) for key, message, item in self._messages(channel, value)}
             before, last = read.get(channel, {}), next(reversed(written), None)
@@ -103,14 +104,15 @@ class Known:
                 if key in updates:
                     continue
                 entry, old = _Entry(shown_of(message), namespace, channel, is_chat, item), self._entries.get(key)
-                if not old or key in answers or (is_chat and self._is_withheld(old)):
+                is_subagents_text = old is not None and self._is_text_of_subagent(old)
+                if not old or key in answers:
                     changes.new.append(Written(message, channel, is_chat))
-                elif self._is_withheld(old):
-                    self._withheld.add(entry.shown)
-                elif is_chat and key == last and self._is_text_of_subagent(old):  # it has become the reply
-                    subagent = self._workers.subagent_at(old.namespace)
-                    changes.corrections.append(Correction(str(key), old.shown, 0, None, subagent=subagent))
+                elif is_chat and (self._is_withheld(old) or (is_subagents_text and key == last)):
                     changes.new.append(Written(message, channel, is_chat))
+                    if _is_text(old.shown):  # it has become a reply
+                        changes.corrections.append(Correction(str(key), old.shown, 0, None, is_of_subagent=True))
+                elif self._is_withheld(old) or (is_subagents_text and not (is_chat or subagent)):
+                    self._withheld.add(entry.shown)  # the chat lacks it
                 else:
                     entry.is_in_chat = old.is_in_chat = old.is_in_chat or is_chat
                     # A node that returns what it has read does not undo the edit of a parallel node.
@@ -179,7 +181,7 @@ class Known:
 
     def _correction(self, key: Key, message: BaseMessage | None) -> Correction:
         before = self._entries[key].shown
-        equal = [other for other, entry in self._entries.items() if entry.shown == before]
+        equal = [other for other, one in self._entries.items() if one.shown == before and not self._is_withheld(one)]
         later = sum(isinstance(other, str) for other in equal[equal.index(key) + 1 :])
         if message is None:
             return Correction(str(key), before, later, None)

@@ -120,6 +120,8 @@ class Saver(BaseCheckpointSaver[int]):
         raise error
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        if not self._display:  # without `invoke`, nothing else keeps a check from running the nodes
+            await self.store.execution.end_check()
         thread, namespace = _place_of(config)
         self.opened.add(namespace)
         if self.contexts:

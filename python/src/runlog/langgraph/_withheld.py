@@ -1,4 +1,4 @@
-"""Remembers the messages that readers have not got, such as the replies of model calls with the tag `nostream`.
+"""Remembers the messages that wait outside the chat, such as drafts and the replies of calls with the tag `nostream`.
 
 Readers get such a message when a node puts it into the chat. That can happen on another host or in a later run, so the
 graph's records have digests of these messages. An id would not do: a node can write a message without one.

@@ -9,14 +9,14 @@ see its messages, but the graph's next input gets none of them:
 """
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from langchain_core.messages import BaseMessage
 from langgraph.pregel import Pregel
 
 from .._events import Json, dicts_in, object_in
-from ._input import is_answer
+from ._input import is_answer, is_subagents
 
 Graph = Pregel[Any, Any, Any, Any]
 
@@ -84,17 +84,22 @@ def graphs_down_to(outermost: Graph, namespace: str) -> list[Graph] | None:
 def is_workers(message: Json) -> bool:
     """Reports whether a message of the transcript was written outside the chat."""
     parts = dicts_in([message], message.get("toolCalls"))
-    return bool(message.get("subagentRunId")) or any(_MARK in object_in(part, "metadata") for part in parts)
+    return is_subagents(message) or any(_MARK in object_in(part, "metadata") for part in parts)
 
 
-def without_workers(input: Sequence[Any], state: Sequence[Any]) -> list[Any]:
-    """Drops the work beside the chat from a host's copy of `run.messages`, unless a node has put it into the state."""
+def without_workers(input: Sequence[Any], state: Sequence[Any], is_work: Callable[[Json], bool]) -> list[Any]:
+    """Drops some replies and their results from a host's copy of `run.messages`, unless the state has them."""
     replies = [one for one in state if isinstance(one, BaseMessage)]
+    ids = {one.get("id") for one in dicts_in(state)}
+
+    def is_in_state(message: Json) -> bool:
+        return message.get("id") in ids or any(is_answer(message, one) for one in replies)
+
     kept: list[Any] = []
     dropped_calls: set[str] = set()
     for message in input:
         role = message.get("role") if isinstance(message, dict) else None
-        if role == "assistant" and is_workers(message) and not any(is_answer(message, one) for one in replies):
+        if role == "assistant" and is_work(message) and not is_in_state(message):
             dropped_calls.update(call["id"] for call in message.get("toolCalls") or ())
         elif role != "tool" or message.get("toolCallId") not in dropped_calls:
             kept.append(message)
