@@ -11,6 +11,9 @@ export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promi
  * The step tries again after a 408, 409, 429 or 5xx and after an answer that breaks off. No key and no request is stored.
  * If a provider repeats the id of a call in a conversation, the library gets a new one, which later histories have, too.
  *
+ * A call that no durable tool answers gets its result from the next request. The host warns of such a tool, because it runs again
+ * after a crash. It also warns if a run completes and no `fetch` of it has had a model request.
+ *
  * @example
  * const openai = shared.withOptions({ fetch: fetchFor(run) });
  */

@@ -87,7 +87,8 @@ it("an id that two answers share pairs nothing", async () => {
   const [first, second] = [refunds(), refunds([{ order: "C" }, { order: "D" }])], refund = durableTool("refund", (order) => order);
   const run = await onTwoHosts(async (run) => {
     await ask(run, first);
-    await ask(run, second, ...(await ask(run, second)), toolMessage("c0", await refund("C")));
+    await ask(run, second);
+    await ask(run, second, toolMessage("c0", await refund("C")));
   });
   assert.deepEqual(resultsOf(run), {});
 });
@@ -116,5 +117,5 @@ it("a call without an id gets its result after an equal one was declined", async
     for (const tool of [() => "declined", durableTool("refund", () => "paid")]) prompt.push(...(await apis.gemini.ask(where, false, prompt)), ...answers.gemini([], [await tool({ order: "A" })]));
     await apis.gemini.ask(where, false, prompt);
   });
-  assert.deepEqual(run.messages.flatMap(({ toolCalls = [] }) => toolCalls).map(({ id }) => resultsOf(run)[id]), [undefined, "paid"]);
+  assert.deepEqual(run.messages.flatMap(({ toolCalls = [] }) => toolCalls).map(({ id }) => resultsOf(run)[id]), ["declined", "paid"]);
 });

@@ -18,6 +18,7 @@
 //   - `background`: the `id`, `model` and `isSilent` of a response that was queued. The retrieval that has shown it adds
 //     `hasEnded`
 //   - `callIds`: the conversation's call ids, if those of the answer differ
+//   - `askedAt`: for a reply with calls, a digest of the results in its request. A request with the same ones answers none of them
 //   - `model`, `messageId`: how the node finds the answer for a prompt, together with `format`. It then reads `body` or
 //     `frames`
 //   - `attachments`: the digests of the prompt's last 32 attachments. A prompt without any has `textOnly` instead
@@ -35,8 +36,8 @@
 // These further steps belong to model calls:
 //
 //   - `call:…`: a durable tool outside the conversation
-//   - `call:NAME:DIGEST:unsure`: a durable tool that fits several calls. The next model step appends the results of these
-//     calls, without a record
+//   - `call:NAME:DIGEST:unsure`: a durable tool that fits several calls. The next request gives these calls their results,
+//     as it does for a tool that is not durable. A `shown` record follows each such result
 //   - `history:results`: the log position up to which a history takes results for the calls of earlier runs
 //   - `denial:CALL`: a stored denial
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
@@ -61,6 +62,7 @@ import { done, framesOf } from "./sse.js";
  * @property {string[]} [attachments]
  * @property {string} [model] as the request has named it
  * @property {string} [messageId] the ids of its messages begin with this. A silent answer has none
+ * @property {string} [askedAt]
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
  * @property {Array<[unknown, string]>} [openCalls] the calls of built-in tools without a result: the id of the provider, and that in the conversation
  * @property {{ runId: string, places: import("./extra-events.js").Place[] }} [late] the extras that follow the record
@@ -204,7 +206,7 @@ export const bodyOf = ({ format }, { body, frames = [] }) => body ?? format.body
 
 /**
  * callsIn returns the calls of an answer, with their ids in the conversation and those of the provider.
- * @param {ModelRequest} request
+ * @param {Pick<ModelRequest, "format">} request
  * @param {Answer} answer
  */
 export const callsIn = (request, answer) => request.format.callsOf(bodyOf(request, answer)).map(({ id, name, args }, at) =>

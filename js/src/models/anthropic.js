@@ -14,11 +14,7 @@ export const anthropic = {
   provider: "anthropic",
   path: /(\/messages|(?<!count-tokens):(streamR|r)awPredict|\/model\/.+\/invoke)$/,
   accepts: (request) => Array.isArray(request.messages) && ("model" in request || "anthropic_version" in request),
-  inputsOf: ({ messages }) => objectsIn(messages).filter(({ role }) => role === "user").flatMap(({ content }) => {
-    /** @type {import("./format.js").Input[]} */
-    const results = objectsIn(content).filter(({ type }) => type === "tool_result").map((block) => ({ answers: block.tool_use_id, result: textIn(block.content), failed: block.is_error }));
-    return results.length > 0 ? results : [{ asks: textIn(content) }];
-  }),
+  inputsOf: ({ messages }) => objectsIn(messages).flatMap(inputsIn),
   joiner: () => new EventJoiner(),
   deltas: { grows: /^\.delta\.(text|thinking|partial_json)$/, says: /^\.delta\./ },
   eventsOf: (stream) => stream.map(namedEvent),
@@ -51,6 +47,15 @@ export const anthropic = {
     cachedInputTokens: used.cache_read_input_tokens, cacheWriteInputTokens: used.cache_creation_input_tokens,
   })),
 };
+
+/** @param {Json} message @returns {import("./format.js").Input[]} */
+function inputsIn({ role, content }) {
+  const blocksOf = (/** @type {string} */ type) => objectsIn(content).filter((block) => block.type === type);
+  if (role === "assistant") return [{ calls: blocksOf("tool_use").map(({ id, name, input }) => ({ id, name, args: input })) }];
+  if (role !== "user") return [];
+  const results = blocksOf("tool_result").map((block) => ({ id: block.tool_use_id, content: block.content, failed: block.is_error }));
+  return results.length > 0 ? results : [{ asks: textIn(content) }];
+}
 
 /** blockOf applies the deltas of a stored block. `json` is the input of a call as the model has written it. @param {Json} frame */
 function blockOf({ content_block, deltas }) {

@@ -16,8 +16,7 @@ export const chat = {
   provider: "openai",
   path: /\/chat\/completions$/,
   accepts: ({ messages }) => Array.isArray(messages),
-  inputsOf: ({ messages }) => objectsIn(messages).filter(({ role }) => ["user", "tool", "function"].includes(role))
-    .map(({ role, content, tool_call_id }) => (role === "user" ? { asks: textIn(content) } : { answers: tool_call_id, result: textIn(content) })),
+  inputsOf: ({ messages }) => objectsIn(messages).flatMap(inputsIn),
   joiner: () => new ChunkJoiner(),
   deltas: {
     grows: /^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$/,
@@ -40,9 +39,7 @@ export const chat = {
   bodyOf: ([chunk]) => ({ ...chunk, choices: objectsIn(chunk.choices).map(({ delta }) => ({ message: delta })) }),
   isAnswer: ({ choices }) => Array.isArray(choices),
   piecesOf: ({ choices }) => piecesIn(choices[0]?.message),
-  // Snowflake sends an empty `custom` beside each `function`.
-  callsOf: ({ choices }) => objectsIn(choices[0]?.message?.tool_calls).map(({ id, type, function: called, custom }) =>
-    (custom && (type === "custom" || !called) ? { id, name: custom.name, args: JSON.stringify(custom.input) } : { id, name: called?.name, args: called?.arguments })),
+  callsOf: ({ choices }) => objectsIn(choices[0]?.message?.tool_calls).map(callOf),
   usageOf: ({ model, usage, x_groq }) => {
     const used = usage ?? x_groq?.usage ?? {}, { completion_tokens: output, total_tokens: total, prompt_tokens_details: details } = used;
     const input = used.prompt_audio_seconds ? total - output : used.prompt_tokens; // Mistral counts audio only in the total
@@ -52,6 +49,17 @@ export const chat = {
     }];
   },
 };
+
+/** Snowflake sends an empty `custom` beside each `function`. @param {Json} call */
+const callOf = ({ id, type, function: called, custom }) =>
+  (custom && (type === "custom" || !called) ? { id, name: custom.name, args: JSON.stringify(custom.input) } : { id, name: called?.name, args: called?.arguments });
+
+/** @param {Json} message @returns {import("./format.js").Input[]} */
+function inputsIn({ role, content, tool_calls, tool_call_id }) {
+  if (role === "user") return [{ asks: textIn(content) }];
+  if (role === "assistant") return [{ calls: objectsIn(tool_calls).map(callOf) }];
+  return role === "tool" || role === "function" ? [{ id: tool_call_id, content }] : [];
+}
 
 /** deltasOf splits a joined delta, because programs expect one kind of content in a chunk, and at most one call. @param {Json} delta */
 function deltasOf({ content, tool_calls, ...rest }) {

@@ -12,6 +12,7 @@ import { ModelCall } from "./model-call.js";
 import { followQueues } from "./queues.js";
 import { addressOf, readRequest } from "./request.js";
 import { withoutStaleThinking } from "./thinking.js";
+import { fetchUseOf } from "./unused.js";
 
 const defaultRetry = { attempts: 5, delayMs: 500 };
 
@@ -20,7 +21,12 @@ const passed = Symbol("passed");
 const originalFetch = globalThis.fetch;
 
 /** @type {typeof import("../../models.js").fetchFor} */
-export const fetchFor = (owner, options) => bound(marksOf("the first argument of fetchFor", owner), fetchWith("fetchFor", options));
+export function fetchFor(owner, options) {
+  const marks = marksOf("the first argument of fetchFor", owner), durable = bound(marks, fetchWith("fetchFor", options));
+  const steps = marks[0]?.run.steps.deref();
+  if (steps) fetchUseOf(steps);
+  return durable;
+}
 
 /** @type {typeof import("../../models.js").createDurableFetch} */
 export function createDurableFetch(options) {
@@ -44,11 +50,13 @@ function fetchWith(taker, options) {
     if (!followsAwait && !isBound()) warnOnce("durableFetch cannot find the current run, because this runtime has no AsyncLocalStorage. Use fetchFor(run)");
     const caller = callerOf();
     if (caller === "ended") return readRequest(input, given).then(({ request, init }) => (request ? turn().then(() => mistake(endedText)) : send(init)));
+    if (caller && addressOf(input).format) fetchUseOf(caller.steps).hasRequest = true;
     if (caller?.scope.outer?.isModelCall) return send(given);
     if (addressOf(input).format) warnIfUnbound(caller);
     if (!caller) return send(given);
     const { steps, scope } = caller, { request = readRetrieval(steps, input, given), init, isUnread } = await readRequest(input, given);
     if (isUnread && !scope.outer) return mistake("the durable fetch cannot store this API of Bedrock, so a new host would get another answer. Call it inside run.step with fetchFor(step), or use Anthropic's Messages without a stream");
+    if (isUnread) fetchUseOf(steps).hasRequest = true;
     if (!request) return send(init);
     if (steps.globalHooks && taker !== "fetchFor") followQueues(); // the agent can have imported one
     if (steps.isClosed && !scope.isStopped) return tooLate(scope);

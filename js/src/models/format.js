@@ -10,7 +10,9 @@ import { isObject } from "../json.js";
  * @property {string} [signature] of Anthropic's thinking
  * @property {string} [redacted] the data of Anthropic's redacted thinking
  * @typedef {{ id?: string, name: string, args: string }} Call `args` is JSON, unless the model has failed to write that
- * @typedef {{ asks: string } | { answers: string | undefined, result: unknown, failed?: boolean }} Input a message of the user, or the result of a call
+ * @typedef {{ id?: unknown, name: unknown, args: unknown }} SentCall a call as a later request repeats it
+ * @typedef {{ id?: unknown, name?: unknown, content: unknown, failed?: boolean }} Result `content` is a text or a list of parts, in the form of the provider
+ * @typedef {{ asks: string } | { calls: SentCall[] } | Result} Input a message of the user, a message or an item of the model, or the result of a call
  *
  * @typedef {Object} Joiner joins the frames of one stream
  * @property {(frame: Json) => Piece[]} add

@@ -1,5 +1,4 @@
 // Google's Gemini API, also on Vertex AI. A stream is joined into one response.
-import { canonical } from "../json.js";
 import { isBuiltInPart } from "./extras.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
 import { dataEvent } from "./sse.js";
@@ -14,7 +13,7 @@ export const gemini = {
   provider: "google",
   path: /:(streamG|g)enerateContent$/,
   accepts: (request) => "contents" in request,
-  inputsOf,
+  inputsOf: ({ contents }) => objectsIn([contents].flat()).flatMap(inputsIn),
   joiner: () => new ChunkJoiner(),
   deltas: { grows: /^\.candidates\.content\.parts\.text$/, counts: /^\.(usageMetadata|createTime)$/, lanes: /^\.candidates\.index$/, says: /^\.candidates\.(?!safetyRatings)/ },
   eventsOf: (stream) => stream.map(dataEvent),
@@ -34,21 +33,17 @@ export const gemini = {
   },
 };
 
-/** @type {Format["inputsOf"]} */
-function inputsOf(request) {
-  const contents = objectsIn([request.contents].flat());
-  const resultsIn = (/** @type {Json} */ { parts }) => objectsIn(parts).flatMap((part) => part.functionResponse ?? part.function_response ?? []);
-  const calls = contents.flatMap(({ parts }) => objectsIn(parts)).flatMap((part) => part.functionCall ?? part.function_call ?? []), all = contents.flatMap(resultsIn);
-  return contents.filter(({ role }) => role !== "model").flatMap((content) => {
-    /** @type {import("./format.js").Input[]} */
-    const results = resultsIn(content).map(({ id, name, response }, at, { length }) => {
-      // Results without ids have the order of their calls. An older one could be for an equal call of another run.
-      const call = content === contents.at(-1) && calls.length === all.length ? calls.at(at - length) : undefined;
-      const wrapped = Object.keys(response ?? {}).length === 1 ? (response.output ?? response.result) : undefined;
-      return { answers: id || (call && canonical([name, call.args ?? {}])), result: wrapped ?? response };
-    });
-    return results.length > 0 ? results : [{ asks: textIn([content.parts].flat()) }];
-  });
+/** @param {Json} content @returns {import("./format.js").Input[]} */
+function inputsIn({ role, parts }) {
+  if (role === "model") return [{ calls: objectsIn(parts).flatMap((part) => part.functionCall ?? part.function_call ?? []) }];
+  const results = objectsIn(parts).flatMap((part) => part.functionResponse ?? part.function_response ?? []).map(resultOf);
+  return results.length > 0 ? results : [{ asks: textIn([parts].flat()) }];
+}
+
+/** By Google's convention, a response has its value in `output` or `result`, and a failure in `error`. @param {Json} result */
+function resultOf({ id, name, response, parts }) {
+  const value = (Object.keys(response ?? {}).length === 1 ? (response.output ?? response.result) : undefined) ?? response ?? null;
+  return { id, name, content: [typeof value === "string" ? value : JSON.stringify(value), ...objectsIn(parts)], failed: Boolean(response?.error) };
 }
 
 /** @param {Json | undefined} candidate */

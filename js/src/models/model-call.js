@@ -12,8 +12,9 @@ import { earlierCallsOf } from "./earlier-calls.js";
 import { builtInResults, emitExtras, finishExtras } from "./extra-events.js";
 import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, tooLate, unanswered } from "./failure.js";
 import { digestsOf, namesIn } from "./names.js";
-import { pairingOf } from "./pairing.js";
+import { pairingOf, positionOf } from "./pairing.js";
 import { withoutKeys } from "./request.js";
+import { resultsIn } from "./results.js";
 import { Speaker } from "./speaker.js";
 import { continueThread, expectStale, setupIn, signedIn } from "./thinking.js";
 import { closeCalls, expectCalls, isInTool } from "./tools.js";
@@ -47,6 +48,8 @@ export class ModelCall {
   #head;
   #isCancelled = false;
   #name = "";
+  /** How far the conversation in the request has come. @type {string | undefined} */
+  #position;
   /** For Anthropic: the digest of the system prompt and the tools. @type {string | undefined} */
   #setup;
   /** How long the last attempt of an earlier host has run. */
@@ -82,10 +85,13 @@ export class ModelCall {
   /** @returns {Promise<Answer>} */
   async #step() {
     const scope = this.#scope, { format, body, streams } = this.#request, { attempts, delayMs } = this.#settings;
-    const results = closeCalls({ steps: this.#steps, scope }, format.inputsOf(body));
-    const [own, setup] = await Promise.all([digestsOf(this.#request), format === anthropic ? setupIn(scope, body) : undefined, scope.ready()]);
+    const results = resultsIn(format.inputsOf(body));
+    closeCalls(scope, results.map(({ id }) => id));
+    const [own, position, setup] = await Promise.all([digestsOf(this.#request), positionOf(results), format === anthropic ? setupIn(scope, body) : undefined, scope.ready()]);
     this.#setup = setup;
+    this.#position = position;
     const retry = { attempts, delayMs, when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient };
+    await this.#storeResults(results);
     const letGo = scope.keepRun();
     return namesIn(scope).start(own, (name) => {
       this.#name = name;
@@ -93,17 +99,27 @@ export class ModelCall {
       letGo();
       return new Promise((resolve, reject) => {
         const onAbandoned = () => this.#isJob && reject(new Error("runlog: the step or the agent around this request has ended"));
-        scope.step(name, (attempt) => this.#ask(attempt, results), { retry, streams, recall: withTexts, hurriesWith: this.#unwanted.signal, onAbandoned }).then(resolve, reject);
+        scope.step(name, (attempt) => this.#ask(attempt), { retry, streams, recall: withTexts, hurriesWith: this.#unwanted.signal, onAbandoned }).then(resolve, reject);
       });
     });
   }
 
-  /** @param {Attempt} attempt @param {object[]} results that tools owe */
-  async #ask(attempt, results) {
+  /** @param {import("./results.js").SentResult[]} results of the request */
+  async #storeResults(results) {
+    const scope = this.#scope, pairing = pairingOf(this.#steps);
+    if (results.length === 0 || scope.isStopped || this.#steps.isClosed) return;
+    if (isInTool(scope)) return; // a tool that passes the conversation on must make up results for the open calls
+    const storing = pairing.storeResults(scope, results, { position: this.#position, isSilent: this.#isSilent }).finally(scope.keepRun());
+    void this.#steps.track(storing); // the agent need not await its request
+    closeCalls(scope, await storing);
+  }
+
+  /** @param {Attempt} attempt */
+  async #ask(attempt) {
     const request = this.#request, { timeoutMs } = this.#settings, stop = new AbortController();
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => abortWith(signal, stop));
     const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
-    for (const result of [...results.splice(0), ...(await builtInResults(this.#steps, request.body))]) this.#steps.stream(result); // the log drops one that it has
+    for (const result of await builtInResults(this.#steps, request.body)) this.#steps.stream(result); // the log drops one that it has
     if (!request.retrieves) attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents, request.model, this.#steps.expectedModels);
     try {
       if (this.#settings.storeInstructions && !request.retrieves) await attempt.storeInstructions({ model: request.model, ...request.body });
@@ -137,7 +153,7 @@ export class ModelCall {
     const extras = emitExtras({ steps, attempt, speaker }, request, body, calls.map(({ id }) => id));
     speaker.call(calls);
     if (request.format === anthropic) speaker.sign(await signedIn(this.#scope, request.body, body));
-    return { ...answer, ...extras, model, messageId: attempt.id };
+    return { ...answer, ...extras, model, messageId: attempt.id, askedAt: calls.length > 0 ? this.#position : undefined };
   }
 
   /**
@@ -173,7 +189,7 @@ export class ModelCall {
   async #deliver(answer) {
     const isNews = answer.background ? answer.background.hasEnded : !this.#request.retrieves;
     const calls = (isNews ? callsIn(this.#request, answer) : []).map((call) => ({ ...call, args: parsed(call.args), isSilent: this.#isSilent }));
-    for (const call of calls) pairingOf(this.#steps).add(call);
+    if (isNews) pairingOf(this.#steps).expect(this.#request, answer, { askedAt: this.#position, isReplayed: !this.#own });
     const body = await this.#prepare(answer, calls).finally(this.#scope.keepRun());
     if (this.#setup) continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer), answer.signedWith ?? this.#setup);
     if (answer.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, answer));

@@ -38,7 +38,7 @@ const shortWith = async (parts, form) => (await digest(`${JSON.stringify(parts).
 
 /** questionOf returns the first digest. @param {Pick<ModelRequest, "format" | "body" | "streams">} request */
 function questionOf({ format, body, streams }) {
-  const inputs = format.inputsOf(body), asked = inputs.findLastIndex((input) => "asks" in input);
+  const inputs = format.inputsOf(body).filter((input) => !("calls" in input)), asked = inputs.findLastIndex((input) => "asks" in input);
   return short(format.name, streams, inputs[asked], inputs.length - 1 - asked, body.previous_response_id ?? body.thread?.previous_message_id);
 }
 

@@ -22,6 +22,9 @@ import { responses } from "./responses.js";
 
 const formats = [chat, responses, anthropic, gemini];
 
+/** formatNamed returns the format of a stored reply. @param {string} name */
+export const formatNamed = (name) => /** @type {import("./format.js").Format} */ (formats.find((format) => format.name === name));
+
 /** Bedrock has a format of its own, and its streams are binary. */
 const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;
 

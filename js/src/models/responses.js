@@ -25,8 +25,7 @@ export const responses = {
   provider: "openai",
   path: /\/responses$/,
   accepts: (request) => "model" in request || "input" in request || "prompt" in request,
-  inputsOf: ({ input }) => (typeof input === "string" ? [{ asks: input }] : objectsIn(input).filter(({ role, type }) => role === "user" || /_output$/.test(type))
-    .map(({ role, content, call_id, output }) => (role === "user" ? { asks: textIn(content) } : { answers: call_id, result: textIn(output) }))),
+  inputsOf: ({ input }) => (typeof input === "string" ? [{ asks: input }] : objectsIn(input).flatMap(inputsIn)),
   echoes: ["instructions", "tools", "tool_choice", "text", "prompt", "metadata", "user", "safety_identifier", "prompt_cache_key", "input"],
   joiner: () => new EventJoiner(),
   deltas: { grows: /^\.(delta|logprobs)$/, counts: /^\.(obfuscation|sequence_number)$/, says: /^\.(?!item_id$|\w+_index$)/, types: /(text|refusal|arguments|input|code|command|diff)\.delta$/ },
@@ -46,13 +45,26 @@ export const responses = {
   bodyOf: ([last]) => last?.response ?? {},
   isAnswer: ({ output }) => Array.isArray(output),
   piecesOf: ({ output }) => objectsIn(output).flatMap(piecesIn),
-  callsOf: ({ output }) => objectsIn(output).filter(({ type }) => type === "function_call" || type === "custom_tool_call")
-    .map((item) => ({ id: item.call_id, name: item.name, args: item.arguments ?? JSON.stringify(item.input) })),
+  callsOf: ({ output }) => objectsIn(output).filter(isCall).map(callOf),
   usageOf: ({ model, usage }) => [{
     model, inputTokens: usage?.input_tokens, outputTokens: outputOf(usage?.input_tokens, usage?.output_tokens, usage?.total_tokens), totalTokens: usage?.total_tokens,
     reasoningTokens: usage?.output_tokens_details?.reasoning_tokens, cachedInputTokens: usage?.input_tokens_details?.cached_tokens, cacheWriteInputTokens: usage?.input_tokens_details?.cache_write_tokens,
   }],
 };
+
+/** @param {Json} item */
+const isCall = ({ type }) => type === "function_call" || type === "custom_tool_call";
+
+/** @param {Json} item */
+const callOf = (item) => ({ id: item.call_id, name: item.name, args: item.arguments ?? JSON.stringify(item.input) });
+
+/** @param {Json} item @returns {import("./format.js").Input[]} */
+function inputsIn(item) {
+  if (item.role === "user") return [{ asks: textIn(item.content) }];
+  if (/_output$/.test(item.type)) return [{ id: item.call_id, content: item.output }];
+  if (isCall(item)) return [{ calls: [callOf(item)] }];
+  return item.role === "assistant" ? [{ calls: [] }] : [];
+}
 
 /**
  * @param {boolean} isReasoning

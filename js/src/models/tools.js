@@ -15,7 +15,7 @@ import { warnOnce } from "../warnings.js";
 import { callerOf, endedText, warnIfUnbound } from "./binding.js";
 import { earlierCallsOf, unansweredQuestionAbout } from "./earlier-calls.js";
 import { failRun } from "./failure.js";
-import { pairingOf } from "./pairing.js";
+import { durableNames, pairingOf } from "./pairing.js";
 /** @import { Scope } from "../types.js" */
 /** @import { Caller } from "./binding.js" */
 /** @import { EarlierCall } from "./earlier-calls.js" */
@@ -34,9 +34,6 @@ import { pairingOf } from "./pairing.js";
 
 /** How long the tools of an answer have to begin, before the library gets another answer with an equal call. */
 const headStartMs = 3000;
-
-/** The names of all durable tools. Nothing waits for the calls of other tools. @type {Set<string>} */
-const durableNames = new Set();
 
 /**
  * The calls of each scope, those of the newest answer first. Other scopes do not see them, because a new host skips finished steps, and
@@ -60,15 +57,13 @@ export async function expectCalls(scope, made) {
 }
 
 /**
- * closeCalls drops the calls that a request answers. It returns the events for the results that unsure tools owe.
- * @param {Caller} caller
- * @param {import("./format.js").Input[]} inputs
+ * closeCalls drops the calls that a request answers.
+ * @param {Scope} scope
+ * @param {Array<string | undefined>} ids
  */
-export function closeCalls({ steps, scope }, inputs) {
-  const results = new Map(inputs.filter((input) => "answers" in input).map((input) => [input.answers, input]));
-  const calls = callsOf(scope), owed = pairingOf(steps).take(results).filter(({ toolCallId }) => !steps.toolPlaces.has(toolCallId));
-  calls.expected = calls.expected.filter(({ id }) => !results.has(id) && !owed.some(({ toolCallId }) => toolCallId === id));
-  return owed;
+export function closeCalls(scope, ids) {
+  const calls = callsOf(scope), closed = new Set(ids);
+  calls.expected = calls.expected.filter(({ id }) => !closed.has(id));
 }
 
 /** A summary counts as a tool, because its calls do not belong to the conversation either. @param {Scope} scope */
@@ -114,6 +109,7 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
   const calls = callsOf(scope), named = calls.expected.filter((call) => call.name === name);
   const withId = calls.expected.filter(({ sentId }) => id !== undefined && sentId === id);
   const isElsewhere = id !== undefined && withId.length === 0 && steps.hasCall(id); // in another step, or taken
+  if (isElsewhere && pairingOf(steps).isAnswered(id) && !isRecorded(scope, `tool:${id}`)) return { step: ownStep };
   if (isElsewhere && !calls.begun.has(id) && !isInTool(scope)) withId.push({ id, name, args, isSilent: false, answer: { at: 0, calls: [] } });
   const best = withId.length === 1 ? withId : bestFor(args, named.filter((call) => withId.length === 0 || withId.includes(call)));
   if (best.length === 0) return undefined;
@@ -126,7 +122,6 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
   if (wasSure === wasUnsure ? !isSure : wasUnsure) {
     warnOnce(`the arguments of the tool ${name} do not show its call. Pass { toolCallId } after them`);
     call.mayHaveRun = true;
-    pairingOf(steps).unsureTools.add(name);
     return { step };
   }
   calls.expected = calls.expected.filter((expected) => expected !== call);

@@ -91,6 +91,8 @@ export class Steps {
   toolPlaces = new Map();
   /** The models that the run has made histories for. @type {Set<string>} */
   expectedModels = new Set();
+  /** They run when the agent has returned and its steps have ended. @type {Array<(pauses: boolean) => void>} */
+  lastChecks = [];
 
   /**
    * @param {Nodes} nodes
@@ -419,6 +421,7 @@ export class Steps {
     if (returned && !this.#hold.test) await checkQuestions(this.#nodes, this.#hold, this.#root.notes, this.#journal.calls);
     if (returned && !this.#hold.test?.onlyReads) await this.approved.check((id) => this.toolPlaces.has(id) || (this.asksAbout(id) && !this.hasCall(id)));
     const asked = returned ? this.#root.notes.map(({ interrupt }) => interrupt) : [];
+    if (returned && !this.#hold.test?.onlyReads) for (const check of this.lastChecks) check(asked.some(Boolean));
     if (asked.some(expectsApproval)) await this.#options.level.need(lifetimesLevel, "a question that expects an approval", this.#hold.signal, Infinity);
     if (asked.some(isRestricted)) await this.#options.level.need(retriesLevel, "a question that needs write", this.#hold.signal, Infinity); // an older node lets everybody answer
     return finishedEvent(this.#hold, this.#root.notes, this.usage);
@@ -558,15 +561,20 @@ export class Steps {
 
   /**
    * storeOnce appends events that belong to no step, unless a host has done that with the same key. If the log refuses them, they are dropped.
+   * It returns `stored` if the run has events with this key, or else the code of the refusal, if any.
    * @param {string} key
    * @param {Json[]} events
+   * @returns {Promise<string | undefined>}
    */
   async storeOnce(key, events) {
     const { shown, calls } = this.#journal;
-    if (shown.has(key) || this.#hold.test?.onlyReads) return;
+    if (shown.has(key)) return "stored";
+    if (events.length === 0 || this.#hold.test?.onlyReads) return undefined;
     shown.add(key);
-    await this.#outbox.store(() => [...events, stepRecord({ shown: key })].map(write)).catch((error) => hasCode(error, "invalid_event", "too_large") || Promise.reject(error));
+    const outcome = await this.#outbox.store(() => [...events, stepRecord({ shown: key })].map(write))
+      .then(() => "stored", (error) => (hasCode(error, "invalid_event", "too_large") ? error.code : Promise.reject(error)));
     for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") calls.add(toolCallId);
+    return outcome;
   }
 
   async #begin() {
