@@ -64,7 +64,7 @@ def call_events(message_id: str, call_id: str, name: str, arguments: Json | str,
     ]
 
 
-def result_event(call_id: str, content: str, metadata: Json | None = None) -> Json:
+def result_event(call_id: str, content: str | list[Json], metadata: Json | None = None) -> Json:
     """Returns the event with the result of a tool call."""
     event = {"type": "TOOL_CALL_RESULT", "messageId": f"{call_id}-result", "toolCallId": call_id, "role": "tool"}
     return with_metadata({**event, "content": content}, metadata)

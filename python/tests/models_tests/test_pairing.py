@@ -161,4 +161,5 @@ async def test_a_call_without_an_id_follows_an_equal_declined_one(stage: Stage, 
         return await durable_tool(name="ask")(refund.__wrapped__)(order=order) if decisions.pop(0) else "declined"
 
     await stage.turn(providers.model(turn, turn, {"text": "Done"}).agent("gemini", ask, stream=False))
-    assert await results_of(stage) == {(await stage.messages("assistant"))[1]["toolCalls"][0]["id"]: "use 0"}
+    results, calls = await results_of(stage), [one["toolCalls"][0] for one in (await stage.messages("assistant"))[:2]]
+    assert [results[one["id"]] for one in calls] == ["declined", "use 0"]

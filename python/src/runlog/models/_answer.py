@@ -169,19 +169,27 @@ def reply_of(request: ModelRequest, stored: Json) -> Reply:
 
 def wire_of(request: ModelRequest, stored: Json) -> Wire:
     """Reads the value of a step."""
-    wire = request.wire(request.body)
+    return _read(request.wire(request.body), stored)
+
+
+def calls_in(request: ModelRequest, stored: Json) -> list[Call]:
+    """Returns the calls in the value of a step, with the ids that they have in the log."""
+    return [call._replace(id=id) for id, call in sent_calls_in(request.wire(request.body), stored)]
+
+
+def sent_calls_in(wire: Wire, stored: Json) -> list[tuple[Any, Call]]:
+    """Returns the calls with the ids of the provider, each behind its id in the log. `wire` is an empty one."""
+    calls = _read(wire, stored).calls()
+    ids = stored.get("callIds") or [call.id for call in calls]
+    return [(id, call._replace(name=str(call.name or "unnamed"))) for call, id in zip(calls, ids, strict=True)]
+
+
+def _read(wire: Wire, stored: Json) -> Wire:
     if "body" in stored:
         wire.take_whole(stored["body"])
     for frame in wire.replay(stored["frames"]) if "frames" in stored else ():
         wire.take(frame)
     return wire
-
-
-def calls_in(request: ModelRequest, stored: Json) -> list[Call]:
-    """Returns the calls in the value of a step, with the ids that they have in the log."""
-    calls = wire_of(request, stored).calls()
-    ids = stored.get("callIds") or [call.id for call in calls]
-    return [call._replace(id=id, name=str(call.name or "unnamed")) for call, id in zip(calls, ids, strict=True)]
 
 
 def _set_echoes(responses: list[Any], names: list[str], values: Json) -> None:

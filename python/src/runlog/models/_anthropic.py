@@ -9,7 +9,20 @@ from ._display import SIGNED_AFTER, SIGNED_WITH
 from ._extras import is_built_in_block
 from ._sent import DeltaForm
 from ._thinking import digest_of, setup_of
-from ._wire import BrokenStream, Call, Result, Wire, objects_in, sum_of, text_of, texts_of, update
+from ._wire import (
+    BrokenStream,
+    Call,
+    Input,
+    Result,
+    SentCall,
+    SentReply,
+    Wire,
+    id_in,
+    objects_in,
+    sum_of,
+    texts_of,
+    update,
+)
 
 _JOINED = {"text_delta": "text", "thinking_delta": "thinking", "input_json_delta": "partial_json"}
 
@@ -29,11 +42,15 @@ class Anthropic(Wire):
     def continued(self) -> list[str]:
         return [str(thread.get("previous_message_id")) for thread in objects_in(self.request.get("thread"))]
 
-    def inputs(self) -> Iterator[list[str] | Result]:
+    def inputs(self) -> Iterator[Input]:
         for message in objects_in(self.request["messages"]):
-            results = [block for block in objects_in(message.get("content")) if block.get("type") == "tool_result"]
+            blocks = objects_in(message.get("content"))
+            results = [block for block in blocks if block.get("type") == "tool_result"]
             for block in results:
-                yield Result(str(block.get("tool_use_id")), text_of(block.get("content")), bool(block.get("is_error")))
+                yield Result(id_in(block, "tool_use_id"), block.get("content"), bool(block.get("is_error")))
+            if message.get("role") == "assistant":
+                uses = [block for block in blocks if block.get("type") == "tool_use"]
+                yield SentReply([SentCall(id_in(use, "id"), use.get("name"), use.get("input")) for use in uses])
             if message.get("role") == "user" and not results:
                 yield texts_of(message.get("content"))
 

@@ -21,6 +21,7 @@ from .._step import Step, current_attempt
 from .._steps._scopes import current_framework
 from ._clients import Clients
 from ._transport import DurableTransport, error_response  # type: ignore[deprecated]
+from ._unused import TransportUse
 
 T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)
 
@@ -54,6 +55,9 @@ def transport_for(
     error. If there is none, it gets the status 502, or 504 after a timeout.
 
     With `silent`, the answers do not become part of the conversation. Inside a tool, they never do.
+
+    A call that no durable tool answers gets its result from the next request. The host warns of such a tool, because
+    it runs again after a crash. It also warns if a run completes and none of its transports has had a model request.
 
     With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
     settings of each request. Equal ones are stored once in a run.
@@ -89,6 +93,8 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _HERE, /) -> T:
     elif place is _HERE:
         raise TypeError("give bind_to_run the run, or call it inside the agent")
     if isinstance(job, DurableTransport):
+        if run:
+            run._execution.shared(TransportUse)
         transport = copy.copy(job)
         for name in ("handle_request", "handle_async_request"):
             setattr(transport, name, _bound(getattr(job, name), context, _refuse_request))

@@ -3,9 +3,23 @@
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import Json, as_text, parse_object, to_text
+from .._events import Json, as_text, object_in, parse_object, to_text
 from ._sent import DeltaForm
-from ._wire import Call, Result, Wire, objects_in, openai_tokens, text_of, texts_of, update, without
+from ._wire import (
+    Call,
+    Input,
+    Result,
+    SentCall,
+    SentReply,
+    Wire,
+    id_in,
+    objects_in,
+    openai_tokens,
+    text_of,
+    texts_of,
+    update,
+    without,
+)
 
 _LABELS = ("role", "id", "type", "name", "format", "channel")  # providers repeat these. All other texts are deltas
 _ARGUMENTS = {"function": "arguments", "custom": "input"}  # by the type of a call
@@ -27,12 +41,14 @@ class Chat(Wire):
         self._head: Json = {}
         self._choices: dict[int, _Choice] = {}
 
-    def inputs(self) -> Iterator[list[str] | Result]:
+    def inputs(self) -> Iterator[Input]:
         for message in objects_in(self.request["messages"]):
             if message.get("role") == "user":
                 yield texts_of(message.get("content"))
             elif message.get("role") in ("tool", "function"):
-                yield Result(str(message.get("tool_call_id")), text_of(message.get("content")))
+                yield Result(id_in(message, "tool_call_id"), message.get("content"))
+            elif message.get("role") == "assistant":
+                yield SentReply([*map(_sent_call_of, objects_in(message.get("tool_calls")))])
 
     def take(self, frame: Json) -> None:
         update(self._head, without(frame, "choices", "obfuscation"))
@@ -204,3 +220,8 @@ def _call_of(call: Json) -> Call:
     called = call.get(kind) or {}
     arguments = called.get(_ARGUMENTS[kind]) or ""
     return Call(call.get("id"), called.get("name", ""), to_text(arguments) if kind == "custom" else as_text(arguments))
+
+
+def _sent_call_of(call: Json) -> SentCall:
+    called = object_in(call, kind := _kind_of(call))
+    return SentCall(id_in(call, "id"), called.get("name"), called.get(_ARGUMENTS[kind]))

@@ -9,7 +9,7 @@ from typing import Any
 from .._events import Json, to_text
 from ._extras import is_built_in_part
 from ._sent import DeltaForm
-from ._wire import Call, Result, Wire, key_of, objects_in, sum_of, texts_of, update, without
+from ._wire import Call, Input, Result, SentCall, SentReply, Wire, id_in, objects_in, sum_of, texts_of, update, without
 
 # Each chunk adds to the lists in these members of a candidate.
 _GROWING = ("citationMetadata", "logprobsResult", "groundingMetadata", "urlContextMetadata")
@@ -32,19 +32,13 @@ class Gemini(Wire):
         self._candidates: dict[int, Json] = {}
         self._texts = 0  # reasoning after a text is a new message
 
-    def inputs(self) -> Iterator[list[str] | Result]:
-        contents = objects_in(self.request["contents"])
-        calls = _functions_in(contents, "Call")
-        for content in contents:
-            results = _functions_in([content], "Response")
-            # Results without ids have the order of their calls. An older one could be for an equal call of another run.
-            has_order = content is contents[-1] and len(calls) == len(_functions_in(contents, "Response"))
-            for at, result in enumerate(results, -len(results)):
-                key = key_of(result.get("name"), to_text(calls[at].get("args") or {})) if has_order else ""
-                if isinstance(value := result.get("response"), dict) and len(value) == 1:
-                    value = value.get("output", value.get("result", value))
-                text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, separators=(",", ":"))
-                yield Result(str(result.get("id") or key), text)
+    def inputs(self) -> Iterator[Input]:
+        for content in objects_in(self.request["contents"]):
+            if content.get("role") == "model":
+                calls = _functions_in(content, "Call")
+                yield SentReply([SentCall(id_in(call, "id"), call.get("name"), call.get("args")) for call in calls])
+            results = _functions_in(content, "Response")
+            yield from map(_result_of, results)
             if content.get("role") != "model" and not results:
                 yield texts_of(objects_in(content.get("parts")))
 
@@ -170,6 +164,16 @@ def _set(arguments: Json, partial: Json) -> None:
             owner[key] = partial.get("numberValue", partial.get("boolValue", owner[key]))
 
 
-def _functions_in(contents: list[Json], kind: str) -> list[Json]:
-    parts = (part for content in contents for part in objects_in(content.get("parts")))
+def _result_of(result: Json) -> Result:
+    """By Google's convention, a response has its value in `output` or `result`, and a failure in `error`."""
+    value = result.get("response")
+    has_failed = isinstance(value, dict) and bool(value.get("error"))
+    if isinstance(value, dict) and len(value) == 1:
+        value = value.get("output", value.get("result", value))
+    text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+    return Result(id_in(result, "id"), [text, *objects_in(result.get("parts"))], has_failed, result.get("name"))
+
+
+def _functions_in(content: Json, kind: str) -> list[Json]:
+    parts = objects_in(content.get("parts"))
     return objects_in([part.get(f"function{kind}", part.get(f"function_{kind.lower()}")) for part in parts])

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from .._attachments import mark_of
 from .._call_ids import as_sent, logged_id
 from .._errors import RunlogError
-from .._events import Json, result_event
+from .._events import Json
 from .._retry import Backoff
 from .._run import Run
 from .._runtime._threads import context_of_caller
@@ -26,10 +26,13 @@ from ._earlier_calls import EarlierCall, EarlierCalls
 from ._extra_events import ExtraEvents
 from ._failures import Reply
 from ._matching import let_equal_calls_begin
+from ._pairing import Pairing, position_of
 from ._request import ModelRequest
+from ._results import results_in
 from ._scopes import Expected, Scopes
 from ._thinking import EarlierThinking, setup_of
-from ._wire import Result, objects_in
+from ._unused import TransportUse
+from ._wire import objects_in
 
 _PAUSE = 0.02  # before a refusal. A loop that catches it must not block the host
 
@@ -72,6 +75,7 @@ def run_for_request() -> Run | None:
     """Returns the run to which the caller's request belongs, or None if it passes through."""
     if not (run := run_of_caller()):
         return None
+    run._execution.shared(TransportUse).has_request = True
     context = context_of_caller()
     around = context.run(list, run._execution.scopes.enclosing())
     if current_framework in context or any(one.is_model_call for one in around):
@@ -90,20 +94,23 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
     is_silent = request.retrieves["isSilent"] if request.retrieves else settings.is_silent or scopes.is_in_tool()
     # A call that is part of a request has a result, also if no tool has run.
     scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
-    owed = scopes.owed([one for one in request.wire(request.body).inputs() if isinstance(one, Result)])
-    results = [result_event(id, one.content, {"failed": True} if one.has_failed else None) for id, one in owed.items()]
+    pairing, results = execution.shared(Pairing), results_in(request.wire(request.body).inputs())
+    if not scopes.is_in_tool():  # a tool that passes the conversation on must make up results for the open calls
+        await pairing.store_results(results, is_silent=is_silent)
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
     async def ask(step: Step) -> Json:
         attempt = step._work
         attempt.is_model_call = True
-        await _store_results(execution, results + await extras.results_in(request.body))
+        await _store_results(execution, await extras.results_in(request.body))
         prompt = request.body.get("messages") or request.body.get("input") or request.body.get("contents")
         if not request.retrieves:
             attempt.mark = mark_of(execution, prompt, request.model) or {"textOnly": True}
         if settings.stores_instructions and not request.retrieves:
             execution.store_instructions(attempt.name, {"model": request.model, **request.body})
         stored = await _get(execution, request, attempt, send, is_silent=is_silent) | attempt.mark
+        if results and "messageId" in stored and calls_in(request, stored):
+            stored["askedAt"] = position_of(results)
         return stored | {"signedWith": setup} if setup else stored
 
     try:
@@ -117,6 +124,7 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
     is_news = stored["background"].get("hasEnded") if "background" in stored else not request.retrieves
     if is_news and (calls := {str(call.id): call for call in calls_in(request, stored)}):
         scopes.call_ids.update(calls)
+        pairing.expect(request.wire(request.body), stored, position_of(results))
         await let_equal_calls_begin(scopes, calls.values())
         sent = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls.values()
         now, made = time.monotonic(), object()

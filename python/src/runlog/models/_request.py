@@ -109,6 +109,11 @@ def model_request(request: Any, content: bytes) -> ModelRequest | None:
     return ModelRequest(wire, request.url, body, _secrets_of(request, body))
 
 
+def wire_named(name: str) -> type[Wire]:
+    """Returns the format of a stored reply."""
+    return next(wire for wire, _ in _WIRES.values() if wire.name == name)
+
+
 def digest(text: str) -> str:
     """Returns a short hash for the name of a step."""
     return hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()[:8]

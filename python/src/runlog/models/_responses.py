@@ -6,7 +6,7 @@ from typing import Any
 from .._events import Json, as_text, to_text
 from ._extras import is_built_in_item
 from ._sent import DeltaForm
-from ._wire import Call, Result, Wire, objects_in, openai_tokens, text_of, texts_of
+from ._wire import Call, Input, Result, SentCall, SentReply, Wire, id_in, objects_in, openai_tokens, text_of, texts_of
 
 _ENDS = ("response.completed", "response.incomplete")
 _ARGUMENTS = {"function_call": "arguments", "custom_tool_call": "input"}  # by the type of an item
@@ -44,14 +44,18 @@ class Responses(Wire):
     def continued(self) -> list[str]:
         return texts_of(self.request.get("previous_response_id"))
 
-    def inputs(self) -> Iterator[list[str] | Result]:
+    def inputs(self) -> Iterator[Input]:
         if isinstance(input := self.request.get("input"), str):
             yield [input]
         for item in objects_in(input):
             if item.get("role") == "user":
                 yield texts_of(item.get("content"))
             elif str(item.get("type")).endswith("_output"):
-                yield Result(str(item.get("call_id")), text_of(item.get("output")))
+                yield Result(id_in(item, "call_id"), item.get("output"))
+            elif field := _ARGUMENTS.get(str(item.get("type"))):
+                yield SentReply([SentCall(id_in(item, "call_id"), item.get("name"), item.get(field))])
+            elif item.get("role") == "assistant":
+                yield SentReply([])
 
     def take(self, frame: Json) -> None:
         kind, index = frame.get("type"), frame.get("output_index")

@@ -10,7 +10,6 @@ from .._step import SUMMARY_STEP, Attempt
 from .._steps._execution import Execution
 from .._steps._scopes import escape
 from ._names import Names
-from ._wire import Result, key_of
 
 
 @dataclass
@@ -51,8 +50,6 @@ class Scopes:
     def __init__(self, execution: Execution) -> None:
         self.call_ids = {*execution.calls}
         """The ids that calls have in this run."""
-        self._calls: dict[str, Expected | None] = {}
-        """By what a request names them. If two share that, neither gets a result from it."""
         self._execution = execution
         self._places: dict[str, str] = {}
         self.note_begun()
@@ -82,20 +79,6 @@ class Scopes:
     def expect(self, calls: list[Expected]) -> None:
         """Takes the calls of an answer."""
         self.current().calls[:0] = calls
-        for call in calls:
-            key = call.sent_id or key_of(call.name, call.arguments)
-            self._calls[key] = call if self._calls.get(key, call) == call else None
-
-    def owed(self, results: list[Result]) -> dict[str, Result]:
-        """Returns the results of a request for the tools that have run without knowing their calls, by the calls."""
-        unsure, owed = {step.rsplit(":", 2)[0] for step in self._places if step.endswith(":unsure")}, {}
-        for result in results:
-            call = self._calls.get(result.key)
-            if call and not call.sent_id:
-                del self._calls[result.key]  # an equal call can follow
-            if call and not call.is_silent and call.step not in self._places and escape(f"call:{call.name}") in unsure:
-                owed[call.id] = result
-        return owed
 
     def note_begun(self) -> None:
         """Notes the scope of each step that has begun, on any host."""

@@ -24,12 +24,33 @@ class BrokenStream(ValueError):
     """Frames are missing, or belong to another answer."""
 
 
+class SentCall(NamedTuple):
+    """A call as a later request repeats it."""
+
+    id: str | None
+    name: object
+    arguments: object
+    """As JSON text, or parsed."""
+
+
+class SentReply(NamedTuple):
+    """A message or an item of the model in a request."""
+
+    calls: list[SentCall]
+
+
 class Result(NamedTuple):
     """What a request says about a call."""
 
-    key: str
-    content: str
+    id: str | None
+    content: Any
+    """A text or a list of parts, in the form of the provider."""
     has_failed: bool = False
+    name: object = None
+
+
+Input = list[str] | SentReply | Result
+"""A list has the texts of a message of the user."""
 
 
 @dataclass
@@ -58,7 +79,10 @@ class Wire(ABC):
         """Returns the texts of the user's last message, and the number of results after it."""
         question, results = list[str](), 0
         for input in self.inputs():
-            question, results = (question, results + 1) if isinstance(input, Result) else (input, 0)
+            if isinstance(input, Result):
+                results += 1
+            elif isinstance(input, list):
+                question, results = input, 0
         return [*self.continued(), *question], results
 
     def continued(self) -> list[str]:
@@ -66,8 +90,8 @@ class Wire(ABC):
         return []
 
     @abstractmethod
-    def inputs(self) -> Iterator[list[str] | Result]:
-        """Yields the texts of each message of the user, and the results of calls."""
+    def inputs(self) -> Iterator[Input]:
+        """Yields the conversation in the request."""
 
     @abstractmethod
     def take(self, frame: Json) -> None:
@@ -118,11 +142,17 @@ def text_of(content: Any) -> str:
     return "".join(texts_of(content))
 
 
-def key_of(name: object, arguments: str) -> str:
+def key_of(name: object, arguments: object) -> str:
     """Stands for the id of a call without one. An SDK can send 5 back as 5.0."""
     with suppress(ValueError):
-        arguments = json.loads(arguments, parse_int=float)
-    return json.dumps([name, arguments], sort_keys=True)
+        arguments = json.loads(arguments if isinstance(arguments, str) else json.dumps(arguments), parse_int=float)
+    return json.dumps([name, arguments or {}], sort_keys=True)
+
+
+def id_in(holder: Json, name: str) -> str | None:
+    """Returns the id of a call, if a part of a request has one."""
+    value = holder.get(name)
+    return value if isinstance(value, str) and value else None
 
 
 def objects_in(values: Any) -> list[Json]:

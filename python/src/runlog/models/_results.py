@@ -1,0 +1,106 @@
+"""The results of tools in a request, and their form in the conversation."""
+
+import json
+import re
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from .._events import Json, object_in
+from ._wire import Input, Result, SentCall, SentReply, key_of, objects_in
+
+_DATA_URL = re.compile(r"data:([^;,]+)[^,]*;base64,")
+
+
+class SentResult(NamedTuple):
+    """A result, with what its request says about the call."""
+
+    result: Result
+    call: SentCall | None
+    """None if the provider keeps the conversation."""
+    is_newest: bool
+    """Whether no reply follows it."""
+
+    @property
+    def id(self) -> str | None:
+        """Google's SDK can leave the id out of a result."""
+        return self.result.id or (self.call.id if self.call else None)
+
+    @property
+    def key(self) -> str | None:
+        """Stands for the name and the arguments of its call."""
+        return key_of(self.call.name, self.call.arguments) if self.call else None
+
+
+def results_in(inputs: Iterable[Input]) -> list[SentResult]:
+    """Gives each result of a request its call. Results without ids have the order of their calls."""
+    found: list[tuple[Result, SentCall | None]] = []
+    open_calls: list[SentCall] = []
+    first_newest, is_same_reply = 0, False
+    for input in inputs:
+        if isinstance(input, SentReply):
+            open_calls = [*open_calls, *input.calls] if is_same_reply else [*input.calls]
+            first_newest = len(found)
+        elif isinstance(input, Result):
+            call = next((one for one in open_calls if _answers(input, one)), None)
+            if call:
+                open_calls.remove(call)
+            found.append((input, call))
+        is_same_reply = isinstance(input, SentReply)  # Responses has an item for each call
+    return [SentResult(result, call, at >= first_newest) for at, (result, call) in enumerate(found)]
+
+
+def _answers(result: Result, call: SentCall) -> bool:
+    return result.id == call.id if result.id and call.id else result.name == call.name
+
+
+def content_of(result: Result) -> str | list[Json]:
+    """Returns a text, or the parts of AG-UI if the result has a file."""
+    given = result.content if isinstance(result.content, list) else [result.content]
+    parts = [_file_in(part) or {"type": "text", "text": _text_in(part)} for part in given if part is not None]
+    return "\n".join(part["text"] for part in parts) if all("text" in part for part in parts) else parts
+
+
+def _text_in(part: Any) -> str:
+    """A part of an unknown type stays JSON."""
+    text = part.get("text") if isinstance(part, dict) else part
+    return text if isinstance(text, str) else json.dumps(part, ensure_ascii=False, separators=(",", ":"))
+
+
+def _file_in(part: Any) -> Json | None:
+    """Reads a file in any of the four formats."""
+    if not isinstance(part, dict):
+        return None
+    match part.get("type"):
+        case "image_url":
+            return _file("image", url=object_in(part, "image_url").get("url"))
+        case "input_image":
+            return _file("image", url=part.get("image_url"), id=part.get("file_id"))
+        case "input_audio":
+            audio = object_in(part, "input_audio")
+            return _file("audio", f"audio/{audio.get('format')}", data=audio.get("data"))
+        case "file" | "input_file":
+            file = object_in(part, "file") or part
+            return _file("document", url=file.get("file_data") or file.get("file_url"), id=file.get("file_id"))
+        case "image" | "document" as kind if (source := object_in(part, "source")).get("type") != "text":
+            places = {"data": source.get("data"), "url": source.get("url"), "id": source.get("file_id")}
+            return _file(kind, source.get("media_type"), provider="anthropic", **places)
+    for file in objects_in([part.get(name) for name in ("inlineData", "inline_data", "fileData", "file_data")]):
+        mime_type = file.get("mimeType") or file.get("mime_type")
+        kind = next((one for one in ("image", "audio", "video") if str(mime_type).startswith(f"{one}/")), "document")
+        return _file(kind, mime_type, data=file.get("data"), url=file.get("fileUri") or file.get("file_uri"))
+    return None
+
+
+def _file(
+    kind: str, mime_type: Any = None, *, data: Any = None, url: Any = None, id: Any = None, provider: str = "openai"
+) -> Json | None:
+    if isinstance(url, str) and (head := _DATA_URL.match(url)):
+        mime_type, data = head[1], url[head.end() :]
+    known = {"mimeType": mime_type} if isinstance(mime_type, str) else {}
+    if isinstance(data, str) and known:
+        return {"type": kind, "source": {"type": "data", "value": data, **known}}
+    if isinstance(url, str):
+        return {"type": kind, "source": {"type": "url", "value": url, **known}}
+    if isinstance(id, str):
+        return {"type": kind, "source": {"type": "file", "value": id, "provider": provider}}
+    return None

@@ -1,0 +1,31 @@
+"""Notices that a library has ignored its client. The run would complete, and its chat would lack the replies."""
+
+import re
+
+from .._steps._execution import Execution
+from .._warnings import warn_once
+
+_MODEL_STEP = re.compile(r"(^|/)(model(:[0-9a-f]{8})*#|%graph)")  # of a transport, or of an adapter above one
+
+
+class TransportUse:
+    """Whether any transport of a run was used. A program can have more of them than each run needs."""
+
+    def __init__(self, execution: Execution) -> None:
+        self._execution = execution
+        self.has_request = False
+        execution.last_checks.append(self._check)
+
+    def _check(self) -> None:
+        execution, hold = self._execution, self._execution.hold
+        pauses = any("interrupt" in note for note in execution.notes)
+        if self.has_request or pauses or hold.only_reads or execution.verdict.error:
+            return
+        is_continued = hold.lease_number > 1 or hold.is_retry  # then this host can have skipped all requests
+        if is_continued and any(map(_MODEL_STEP.search, [*execution.journal.begun, *execution.journal.finished])):
+            return
+        warn_once(
+            "run %s has ended, and transport_for has had no model request. If the run has called a model, its "
+            "library has ignored the client, so the reply is neither stored nor in the chat",
+            hold.run_id,
+        )
