@@ -5,10 +5,10 @@ from typing import Any
 
 import httpx2
 import pytest
-from examples import PYDANTIC_AI
 from libraries import FORMATS, KEY, Model, Providers, call
 
 import ledger
+from guide_to_models import APPROVALS, OWN_LOOP, PYDANTIC_AI
 from runlog.models import bind_to_run, durable_tool
 from stage import Stage, answer, until
 
@@ -17,6 +17,7 @@ pydantic_ai = pytest.importorskip("pydantic_ai")
 from pydantic_ai.models import infer_model  # noqa: E402
 from pydantic_ai.providers import infer_provider_class  # noqa: E402
 
+EXAMPLE = OWN_LOOP.removesuffix("asyncio.run(main())\n") + PYDANTIC_AI + APPROVALS
 NAMES = {"openai": "openai-chat:m", "responses": "openai-responses:m", "anthropic": "anthropic:m", "gemini": "google:m"}
 CALLS = [call("charge", euros=30) | {"id": f"{name}{{n}}"} for name in "ab"]  # only their ids tell them apart
 TURNS = ({"reasoning": "Two bills.", "text": "I pay.", "calls": CALLS}, {"text": "Done, {n}."})
@@ -62,7 +63,7 @@ async def test_the_example_pays_only_the_approved_call_once(
     model = providers.model(*TURNS, faults=[None, {"hang": 1} if accident == "takeover" else {"status": 400}])
     monkeypatch.setenv("OPENAI_BASE_URL", model.url)
     monkeypatch.setenv("OPENAI_API_KEY", KEY)
-    exec(PYDANTIC_AI, example := {"__name__": __name__})
+    exec(EXAMPLE, example := {"__name__": __name__})
     example["tool_key"] = lambda: ledger.note("paid") or "r1"
     agent = example["agent"]
 
@@ -93,7 +94,7 @@ async def test_the_limits_of_the_example_fail_before_a_payment(
 ) -> None:
     monkeypatch.setenv("OPENAI_BASE_URL", providers.model(*TURNS).url)
     monkeypatch.setenv("OPENAI_API_KEY", KEY)
-    exec(PYDANTIC_AI, example := {"__name__": __name__})
+    exec(EXAMPLE, example := {"__name__": __name__})
     example["tool_key"] = lambda: ledger.note("paid")
 
     await stage.turn(example["agent"], "Pay", "waiting")
