@@ -210,7 +210,7 @@ it("a declined call needs no warning, and the program can still change its mind"
 for (const format of Object.keys(paths)) {
   it(`only a decision gives a call with a question its result, in ${format}`, async (t) => {
     const sender = new Requests(format), warnings = warningsOf(t), next = newThread(), calls = ["c0 A", "c1 B", "c2 C"];
-    const tell = (run, ...texts) => sender.send(run, { prompt: ["user Go", ...calls.map((one) => `call ${one}`), ...texts.map((text, at) => `result c${at} ${text}`)], silent: true });
+    const tell = (run, ...texts) => sender.send(run, { prompt: ["user Go", ...calls.map((one) => `call ${one}`), ...texts.map((text, at) => `result c${at} ${text}`)] });
     const decision = (interruptId, approved) => ({ resume: [{ interruptId, status: "resolved", payload: { approved } }] });
     await next(async (run) => {
       await sender.send(run, { prompt: ["user Go"], calls });
@@ -220,12 +220,23 @@ for (const format of Object.keys(paths)) {
     const denying = await next((run) => tell(run, "refused", "waits", "waits"), decision("c0", false));
     assert.deepEqual([resultsOf(denying), resultEvents(denying)[0].metadata, warnings()], [["refused", null, null], { denied: true }, 0]);
     const approving = await next(async (run) => {
-      await sender.sendAsItIs(run, (await historyFor(run, format))[lists[format]], { silent: true });
+      await sender.sendAsItIs(run, (await historyFor(run, format))[lists[format]]);
       await tell(run, "refused", "b", "waits");
     }, decision("c1", true));
     assert.deepEqual([resultsOf(approving), warnings()], [["refused", "b", null], 1]);
   });
 }
+
+it("a tool can still run after a request has given its call a placeholder", async () => {
+  const sender = new Requests();
+  let paid;
+  const run = await newThread()(async (run) => {
+    await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
+    await sender.send(run, { prompt: ["user Go", "call c0 A", "result c0 begun"] });
+    paid = await run.tool("c0", () => "paid");
+  });
+  assert.deepEqual([paid, resultsOf(run), run.events.at(-1).type], ["paid", ["begun"], "RUN_FINISHED"]);
+});
 
 it("a later turn stores no made-up result", async () => {
   const sender = new Requests(), next = newThread();

@@ -43,6 +43,9 @@ export const positionOf = async (results) => (results.length > 0 ? (await digest
 /** @param {Known[]} calls @param {(call: Known) => boolean} isBetter */
 const preferring = (calls, isBetter) => (calls.some(isBetter) ? calls.filter(isBetter) : calls);
 
+/** resultKey returns the key with which the result from a request is stored. @param {Known} [call] */
+const resultKey = (call) => `result ${call?.reply} ${call?.id}`;
+
 /** The calls of one run. */
 class Pairing {
   #steps;
@@ -58,6 +61,7 @@ class Pairing {
     /** The ids of the calls without a result. The log would take another call with such an id for the same one. */
     this.unanswered = steps.unansweredCalls ?? new Set(); // the run can be from an older copy of this package
     this.#leftOpen = new Set(this.unanswered);
+    steps.resultKeyOf = (id) => resultKey(this.#newest(id));
   }
 
   /**
@@ -94,6 +98,7 @@ class Pairing {
     const paired = [];
     for (const sent of results.filter(({ id, isNewest }) => isNewest || openIds.has(id))) {
       const call = this.#callOf(sent, (await shortIdOf(sent.id)) ?? sent.id, sender);
+      if (sender.isSilent && call?.reply !== undefined) continue; // a guard can judge a call with a made-up result
       if (call && (await this.#pair(call, sent))) paired.push(call.id);
     }
     return paired;
@@ -178,7 +183,7 @@ class Pairing {
     const metadata = isDenied ? { denied: true } : result.failed ? { failed: true } : undefined;
     const events = call.hasResult ? [] : [{ ...resultEvent(id, "", metadata), content }];
     call.hasResult = true;
-    const outcome = await this.#steps.storeOnce(`result ${call.reply} ${id}`, events);
+    const outcome = await this.#steps.storeOnce(resultKey(call), events);
     if (outcome === "too_large") warnOnce("the result of a tool is too large for the conversation, so its call has none");
     const isDeclined = isDenied || durableNames.has(name);
     if ((outcome === "stored" || outcome === "too_large") && !isDeclined) {

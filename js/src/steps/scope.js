@@ -145,7 +145,8 @@ export class Scope {
    */
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, ...options } = {}) {
     this.#steps.toolPlaces.set(callId, this.prefix);
-    const outcome = this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call: { id: callId, metadata, edit }, ...options });
+    const call = this.#steps.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
+    const outcome = this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call, ...options });
     if (!this.#steps.hasCall(callId)) this.executions.keep(callId, async () => ({ output: await outcome }));
     return outcome;
   }

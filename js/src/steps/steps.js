@@ -93,6 +93,8 @@ export class Steps {
   expectedModels = new Set();
   /** They run when the agent has returned and its steps have ended. @type {Array<(pauses: boolean) => void>} */
   lastChecks = [];
+  /** The durable fetch sets this. It returns the key of `storeOnce` for a call's result. @type {(callId: string) => string} */
+  resultKeyOf = () => "";
 
   /**
    * @param {Nodes} nodes
@@ -575,6 +577,11 @@ export class Steps {
       .then(() => "stored", (error) => (hasCode(error, "invalid_event", "too_large") ? error.code : Promise.reject(error)));
     for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") calls.add(toolCallId);
     return outcome;
+  }
+
+  /** hasResultOfRequest reports whether a model request has given a call its one result. @param {string} callId */
+  hasResultOfRequest(callId) {
+    return this.#journal.shown.has(this.resultKeyOf(callId));
   }
 
   async #begin() {

@@ -287,18 +287,29 @@ async def test_only_a_decision_gives_a_call_with_a_question_its_result(
         await requests.send(run, ["user Go"], calls)
         for id in ("c0", "c1", "c2"):
             run.interrupt(id, tool_call_id=id)
-        await requests.send(run, prompt("waits", "waits", "waits"), silent=True)
+        await requests.send(run, prompt("waits", "waits", "waits"))
 
     async def approves(run: runlog.Run) -> None:
-        await requests.send_as_it_is(run, (await history_for(run, format))[LISTS[format]], silent=True)
-        await requests.send(run, prompt("refused", "b", "waits"), silent=True)
+        await requests.send_as_it_is(run, (await history_for(run, format))[LISTS[format]])
+        await requests.send(run, prompt("refused", "b", "waits"))
 
     await stage.turn(asks, status="waiting")
-    await stage.turn(lambda run: requests.send(run, prompt("refused", "waits", "waits"), silent=True), decision(0))
+    await stage.turn(lambda run: requests.send(run, prompt("refused", "waits", "waits")), decision(0))
     assert (await results_of(stage), plain_tools_in(warned)) == (["refused", None, None], [])
     assert (await stage.messages("tool"))[0]["metadata"]["denied"]
     await stage.turn(approves, decision(1))
     assert (await results_of(stage), plain_tools_in(warned)) == (["refused", "b", None], ["ship"])
+
+
+async def test_a_tool_can_still_run_after_a_placeholder(stage: Stage, providers: Providers) -> None:
+    requests = Requests(providers)
+
+    async def agent(run: runlog.Run) -> str:
+        await requests.send(run, ["user Go"], ["c0 A"])
+        await requests.send(run, ["user Go", "call c0 A", "result c0 begun"])
+        return await run.tool("c0", lambda _: "paid")
+
+    assert ((await stage.turn(agent)).result, await results_of(stage)) == ("paid", ["begun"])
 
 
 def decision(call: int) -> dict[str, Any]:

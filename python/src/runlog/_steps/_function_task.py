@@ -122,7 +122,9 @@ class _FunctionTask(Task):
         execution, call_id, options = self.execution, self._call_id, self._options
         execution.verdict.check()
         if call_id and execution.calls.get(call_id):  # the log would reject the result after the effect
-            raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")
+            if f"result {call_id}" not in execution.journal.shown or not self.name.endswith("#1"):
+                raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")
+            attempt.holds_result = True  # no tool has given that result, but a model request with a placeholder
         if isinstance(self.order, Order):
             attempt.order = execution.scopes.new_order(f"{self.name}/")
         work = functools.partial(call, self._fn, attempt.step)

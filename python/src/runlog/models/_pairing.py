@@ -77,7 +77,8 @@ class Pairing:
         position = position_of(results)
         open_ids = {call.sent_id for call in self._calls.values() if not call.is_paired}
         for sent in results:
-            if (sent.is_newest or sent.id in open_ids) and (call := self._call_of(sent, position, is_silent)):
+            call = self._call_of(sent, position, is_silent) if sent.is_newest or sent.id in open_ids else None
+            if call and (call.reply is None or not is_silent):  # a guard can judge a call with a made-up result
                 await self._pair(call, sent)
 
     def _add(self, call: _Call) -> _Call:
