@@ -12,6 +12,7 @@ from typing import Any
 import graphs
 import httpx
 import pytest
+from langchain.agents import create_agent
 from langchain.chat_models import init_chat_model
 from langchain_core.tools import tool
 from langgraph.checkpoint.memory import InMemorySaver
@@ -133,6 +134,19 @@ async def test_tools_without_a_tool_node(stage: Stage, mock: Mock) -> None:
     assert ledger.entries() == ["look up", "email", "email"]
     assert await stage.contents("tool") == ["order 7 is late", "sent to Ada"]
     assert [one["content"] for one in mock.prompts()[-1]["messages"][-2:]] == await stage.contents("tool")
+
+
+@pytest.mark.parametrize("mock", ["openai"], indirect=True)
+async def test_a_tag_in_the_constructor_survives_create_agent(stage: Stage, mock: Mock) -> None:
+    mock.script({"text": "Secret {n}"})
+    model = init_chat_model("openai:m", base_url=os.environ["MODEL_URL"], api_key="none", tags=["nostream"])
+    reviewer = create_agent(model, [look_up])
+
+    async def review(state: Any) -> None:
+        ledger.note((await reviewer.ainvoke(state))["messages"][-1].text)
+
+    outcome = await stage.turn(graphs.runs(graphs.sequence(review)))
+    assert (ledger.entries(), "Secret" in str(await stage.events(outcome.run_id))) == (["Secret 1"], False)
 
 
 @pytest.mark.parametrize("fault", ["reset", "cut", "error"])

@@ -80,6 +80,13 @@ def under_another_key(pause: Pause) -> Any:
     return _then(node, pause)
 
 
+def guard_that_returns_nothing(pause: Pause) -> Any:
+    async def node(_: Noted) -> None:
+        await Script(text="Note").ainvoke("Judge")
+
+    return _then(node, pause)
+
+
 def private_review(pause: Pause) -> Any:
     async def node(_: Noted) -> Any:
         opinion = await private(Script(text="Secret")).ainvoke("Review")
@@ -132,6 +139,7 @@ def parallel_nodes(pause: Pause) -> Any:
 
 WORKERS = [
     under_another_key,
+    guard_that_returns_nothing,
     private_review,
     subgraph_with_its_own_key,
     worker_with_a_task,

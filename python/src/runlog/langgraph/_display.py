@@ -276,7 +276,7 @@ class Display(BaseCallbackHandler):
                 changes.corrections.append(correction)
         for answer in answers:
             if answer.is_output or not (has_message or self._workers.has_chat):
-                events += answer.message.end()
+                events += answer.message.end(WORKERS_METADATA if self._workers.has_chat else None)
                 self._has_answer |= answer.message.started
             else:
                 events += self._asides.end(answer.message, has_answer=has_message or self._has_answer)

@@ -22,7 +22,7 @@ Graph = Pregel[Any, Any, Any, Any]
 
 _MARK = "langgraph.worker"
 WORKERS_METADATA = {_MARK: True}
-"""The metadata of a text or a call outside the chat, unless it is that of a subagent."""
+"""The metadata of a text or a call outside the chat. A subagent's message needs none."""
 
 _NAME_CHARACTERS = 50  # an id has at most 256 bytes
 
