@@ -187,7 +187,7 @@ test("a model call of a graph has the name of its node, and a message that of it
   const { page } = await open("/ui/runs/graph?tab=steps");
   const names = page.locator("li[data-step] .what");
   await names.first().waitFor();
-  const expected = ["model", "model: write_report", "model: research › <b>sum/up", "model", "model"];
+  const expected = ["model", "write_report", "research › <b>sum/up", "model", "model"];
   assert.deepEqual(await names.allTextContents(), expected);
   assert.equal(await page.locator('[data-message-id="note"] .who').textContent(), "assistant in subagent research-7");
 });

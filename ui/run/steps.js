@@ -120,7 +120,7 @@ export function namer(calls) {
   const names = new Map(calls.map((c) => [c.toolCallId, c.name]));
   return (/** @type {Step} */ { name, label }) => {
     const node = nodeOf(name);
-    if (node && node !== label) return `${label}: ${node}`;
+    if (node) return node;
     const [, kind, id] = label.match(/^(tool|execute|result|repair|denial):(.*)$/s) ?? [], tool = names.get(id);
     return !tool ? withoutHashes(label).replace(/^%(graph:)?/, "") : kind === "tool" ? tool : `${kind}: ${tool}`;
   };
