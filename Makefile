@@ -94,6 +94,7 @@ frameworks-js: ## only those in JavaScript (SUITES="js models")
 
 frameworks-python: ## only those in Python
 	python/check unlocked
+	python/frameworks
 
 prerelease: ## what CI leaves out: mutations, all races, and the checks of the release, deployments and benchmarks (STEPS=mutations)
 	.ci/prerelease $(STEPS)
