@@ -22,12 +22,22 @@ func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, kno
 
 // clearingSnapshot returns a snapshot after which the client has only one message, with the id of the conversation's first one.
 func (c *conversation) clearingSnapshot() []byte {
-	m := &message{id: c.head.msg.id, role: roleReasoning, kind: contentText}
+	m := &message{id: c.firstID(), role: roleReasoning, kind: contentText}
 	b := append(m.appendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":[`)), ']')
 	if c.hasActivity() { // otherwise the client's own activities stay
 		b = append(b, `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":null}}`...)
 	}
 	return append(b, '}')
+}
+
+// firstID returns the id of the first message that a client gets. It leaves out a message whose role it does not know.
+func (c *conversation) firstID() string {
+	for e := c.head; e != nil; e = e.next {
+		if e.msg.role != roleOther {
+			return e.msg.id
+		}
+	}
+	return ""
 }
 
 // misplaces reports whether a client with these ids would show the transcript in another order. This is the case if the
@@ -43,7 +53,7 @@ func (t *transcriptFold) misplaces(known []string) bool {
 			continue // the snapshot removes it
 		}
 		if e == nil || keyOf(e.msg.id) != id {
-			return t.conv.head.msg.id != ""
+			return t.conv.firstID() != ""
 		}
 		e = e.next
 	}

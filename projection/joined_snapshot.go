@@ -43,7 +43,7 @@ func reorders(t *transcriptFold, held []*message) bool {
 			continue // the snapshot removes it
 		}
 		if len(shown) == 0 || keyOf(shown[0].id) != keyOf(m.id) {
-			return t.conv.head.msg.id != ""
+			return t.conv.firstID() != ""
 		}
 		shown = shown[1:]
 	}

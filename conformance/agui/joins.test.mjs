@@ -65,6 +65,15 @@ test("clients join strict runs whose steps, spans and subagents do not pair up",
 });
 test("clients join lenient runs", async (t) => t.diagnostic(await survive(numbered(seeds, (i) => generate(i, 60)).map(firstRun))));
 
+test("a client keeps nothing of a first message whose role it does not know", async () => {
+  const question = { id: "q", role: "user", content: "Hello" };
+  const events = [
+    { type: "RUN_STARTED", threadId: "t", runId: "r", input: { threadId: "t", runId: "r", messages: [question] } },
+    { type: "MESSAGES_SNAPSHOT", messages: [{ id: "n", role: "narrator", content: "Later" }, question] },
+  ];
+  await survive([{ name: "narrator", events }]);
+});
+
 // withdrawing makes about half of a run's END events withdraw their message or call.
 function withdrawing({ name, events }, seed) {
   const chosen = (e, i) => /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && (i * 7 + seed) % 5 < 3;
