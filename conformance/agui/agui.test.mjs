@@ -17,8 +17,16 @@ const hasSnapshot = (events) => events.some(({ type }) => type === "MESSAGES_SNA
 
 // comparable sorts the messages after a snapshot. The client merges a snapshot into its own order, while a transcript has that
 // of the snapshot. joins.test.mjs checks that joined clients get this order.
-function comparable({ messages, state }, events) {
-  return { messages: hasSnapshot(events) ? messages.toSorted((a, b) => digest(a).localeCompare(digest(b))) : messages, state };
+function comparable({ messages, state }, events, hasOwnOrder = false) {
+  const byDigest = (a, b) => digest(a).localeCompare(digest(b));
+  return { messages: hasOwnOrder || hasSnapshot(events) ? messages.toSorted(byDigest) : messages, state };
+}
+
+// splitsResults reports whether a message of an unknown role stands before a result or an activity. A new result comes
+// before that message. The client has dropped it, and so puts the new result behind the others.
+function splitsResults(messages) {
+  const followsCall = (message) => message?.role === "tool" || message?.role === "activity";
+  return messages.some((message, i) => known([message]).length === 0 && followsCall(messages[i + 1]));
 }
 
 // Below, the client gets the same events as our folds, with unique ids.
@@ -33,7 +41,8 @@ async function comparePrefixes(runs) {
         assert.ok(!repeatsAnId(messages), `${run.name}: an id stands twice after event ${n}`);
         break;
       }
-      const [got, want] = [{ messages: known(messages), state }, JSON.parse(row)].map((one) => comparable(one, run.events.slice(0, n + 1)));
+      const [got, want] = [{ messages: known(messages), state }, JSON.parse(row)]
+        .map((one) => comparable(one, run.events.slice(0, n + 1), splitsResults(messages)));
       assert.deepEqual(got, want, `${run.name}: after event ${n}, ${JSON.stringify(run.events[n])}`);
       compared++;
     }

@@ -110,7 +110,9 @@ async function replay(runId, log, sent) {
 
 it("agrees with the server", async () => {
   const outcomes = { same: 0, different: 0 };
-  for (let seed = 1; seed <= Number(process.env.SEEDS ?? 100); seed++) {
+  const seeds = Number(process.env.SEEDS ?? 100);
+  const hasBothOutcomes = () => outcomes.same > 30 && outcomes.different > 5;
+  for (let seed = 1; seed <= seeds || (!hasBothOutcomes() && seed <= 10 * seeds); seed++) {
     const next = random(seed);
     const pick = (/** @type {number} */ most) => Math.floor(next() * most);
     const run = walk(pick);
@@ -127,5 +129,5 @@ it("agrees with the server", async () => {
     assert.deepEqual(here, there, `seed ${seed}\nlog\n${log.map((e) => JSON.stringify(e)).join("\n")}\nsent\n${sent.map((e) => JSON.stringify(e)).join("\n")}`);
     outcomes[here.events ? "same" : "different"]++;
   }
-  assert.ok(outcomes.same > 30 && outcomes.different > 5, JSON.stringify(outcomes));
+  assert.ok(hasBothOutcomes(), JSON.stringify(outcomes));
 });
