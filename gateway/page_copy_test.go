@@ -59,7 +59,12 @@ func TestAPageGetsOnlyNewMessages(t *testing.T) {
 func TestKeptBranches(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	for _, seed := range tier.Seeds(8, 8) {
+	const circleOfParents = 639343282
+	seeds := tier.Seeds(8, 8)
+	if !slices.Contains(seeds, circleOfParents) {
+		seeds = append(seeds, circleOfParents)
+	}
+	for _, seed := range seeds {
 		random, thread := rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("t", seed, ":")
 		var page pageCopy
 		runs := []string{thread + "0"}
@@ -82,7 +87,8 @@ func TestKeptBranches(t *testing.T) {
 			page.update(h, fmt.Sprintf("/v1/runs/%s/transcript?scope=branch&at=%d", url.PathEscape(string(id)), at))
 			sameRuns := slices.EqualFunc(page.RunIDs, want.Runs, func(id event.RunID, r projection.ThreadRun) bool { return id == r.RunID })
 			if got, wanted := fmt.Sprintf("%s", page.Messages), fmt.Sprintf("%s", projection.History(want.Folds[0])); got != wanted || !sameRuns || page.MissingRunID != want.Missing {
-				t.Fatalf("seed %d, step %d: the branch of %s has %v and %s, want %v and %s", seed, step, id, page.RunIDs, got, want.Runs, wanted)
+				t.Fatalf("seed %d, step %d: the branch of %s has %v, lacks %q, and has %s, want %v, %q and %s",
+					seed, step, id, page.RunIDs, page.MissingRunID, got, want.Runs, want.Missing, wanted)
 			}
 		}
 	}

@@ -100,6 +100,9 @@ func (rd *ProjectionReader) continueBranch(ctx context.Context, t *threadTranscr
 	if slices.ContainsFunc(later[1:], func(s *state.RunRead) bool { return s.Run.RetryOf() != "" || s.Run.ID == t.branch.missing }) {
 		return false, nil // such a run can have its place anywhere in the branch
 	}
+	if t.branch.missing != "" && slices.ContainsFunc(t.branch.runs, func(r projection.ThreadRun) bool { return r.RunID == t.branch.missing }) {
+		return false, nil // the parents form a circle, which each head cuts at another run
+	}
 	chain, _ := chainTo(later, run.ID, true)
 	if chain = heard(chain, run.ID); len(chain) == 0 || chain[0] != later[0] || !slices.IsSortedFunc(chain, byCreation) || !isSettled(later, chain) {
 		return false, nil
