@@ -208,7 +208,7 @@ func TestSkipAndCheck(t *testing.T) {
 	asleep := await.Value(t, "the run sleeps", read, func(r event.Run) bool { return r.Wait != nil && r.Wait.For == event.WaitTime })
 	broken := func(context.Context, event.Run) error { return errors.New("broken") }
 	for want, agent := range map[string]steps.Agent{
-		`^{1 \[\] 0}$`: shop("charge"), `r charge#1 An earlier host`: shop("pay"), `fails before it calls the step charge#1: broken`: broken,
+		`^{1 \[\] 0 0}$`: shop("charge"), `r charge#1 An earlier host`: shop("pay"), `fails before it calls the step charge#1: broken`: broken,
 	} {
 		got, err := steps.Check(t.Context(), c.Client, agent, steps.CheckOptions{Agent: "shop"})
 		if err != nil || !regexp.MustCompile(want).MatchString(fmt.Sprint(got)) {
