@@ -1,6 +1,7 @@
 """A message that readers see while it is written."""
 
 import threading
+from collections.abc import Callable
 from typing import Literal
 
 from .._events import WITHDRAWN, Json, of_subagent, with_metadata
@@ -41,15 +42,24 @@ class LiveMessage:
             raise TypeError(f"text must be a str, not {type(delta).__name__}")
         with self._lock:
             for first in range(0, 0 if self._over else len(delta), _MAX_DELTA_CHARACTERS):
-                self._start()
+                self._start(self._writer.stream)
                 self._writer.say(self._speaker, self._head, delta[first : first + _MAX_DELTA_CHARACTERS])
+                self._writer.hold.probe.wrote(self.id)
+
+    def write_whole(self, text: str) -> None:
+        """Writes a text that is complete. Its events wait for the append with its END, so they cost no request."""
+        with self._lock:
+            for first in range(0, len(text), _MAX_DELTA_CHARACTERS):
+                self._start(self._writer.defer)
+                delta = text[first : first + _MAX_DELTA_CHARACTERS]
+                self._writer.defer({"type": f"{self._type}_CONTENT", "messageId": self.id, "delta": delta})
                 self._writer.hold.probe.wrote(self.id)
 
     def start(self) -> None:
         """Gives the message its place in the transcript, also if no text follows."""
         with self._lock:
             if not self._over:
-                self._start()
+                self._start(self._writer.stream)
 
     def end(self, metadata: Json | None = None) -> list[Json]:
         """Returns the END event for the caller to store, if the message has started."""
@@ -62,9 +72,9 @@ class LiveMessage:
         for event in self.end(WITHDRAWN):
             self._writer.stream(event)
 
-    def _start(self) -> None:
+    def _start(self, append: Callable[[Json], None]) -> None:
         if not self.started:
             self.started = True
             self._head = delta_head(f"{self._type}_CONTENT", self.id)
             start = {"type": f"{self._type}_START", "messageId": self.id, "role": self._role}
-            self._writer.stream(of_subagent(start, self.subagent))
+            append(of_subagent(start, self.subagent))

@@ -96,7 +96,7 @@ class Asides:
             shown.update(texts)
             for text in texts:
                 message = LiveMessage(execution.writer, execution.next_message_id(), "assistant")
-                message.write(text)
+                message.write_whole(text)
                 await execution.commit(self.end(message, has_answer=False))
 
     async def _read_asides(self, run_id: str) -> list[str]:

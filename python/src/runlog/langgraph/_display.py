@@ -309,7 +309,7 @@ class Display(BaseCallbackHandler):
             if answer:  # the model did not stream, the node has changed its text, or the text of a subagent moves
                 answer.message.withdraw()
             shown = self._new_message(subagent)
-            shown.write(text)
+            shown.write_whole(text)
         events = [event for call in calls for event in call.events(shown.id, metadata)]
         return shown.end(metadata) + [of_subagent(event, subagent) for event in events]
 

@@ -187,6 +187,7 @@ class Saver(BaseCheckpointSaver[int]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         namespace = _place_of(config)[1]
+        ends_step = self.write_order.ends_step(namespace, task_id)
         self.write_order.written(task_id)
         writes = self._with_edits(namespace, writes, task_id)
         output = self._display.of_writes(namespace, writes, task_id, task_path) if self._display else Output()
@@ -202,7 +203,9 @@ class Saver(BaseCheckpointSaver[int]):
         operations += self.contexts.end_node(task_id, writes) if self.contexts else []
         corrections = [one._replace(begun=frozenset(self.store.state.effects)) for one in output.corrections]
         counters = self.limits.take(namespace, task_id) if self.limits else []
-        await self.store.commit(operations, output.events, corrections=corrections, counters=counters)
+        await self.store.commit(
+            operations, output.events, corrections=corrections, counters=counters, expects_checkpoint=ends_step
+        )
         if self.draining:
             self.draining.stored(task_id)
 

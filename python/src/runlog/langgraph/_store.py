@@ -20,6 +20,9 @@ from ._withheld import Withheld
 
 _JOINED_EVENTS, _JOINED_BYTES = 500, 1 << 17  # an append has room for these beside the largest record
 _MODEL_CALLS = 200  # and for so many outcomes of model calls
+# Between the last writes of a step and its checkpoint, LangGraph waits for no I/O. It needs fewer turns of the event
+# loop than these. The wait must have a limit, because LangGraph does not say when it makes no checkpoint.
+_TURNS_TO_CHECKPOINT = 12
 
 
 class Change(NamedTuple):
@@ -39,6 +42,7 @@ class _Commit:
     record: Json | None
     corrections: Sequence[Correction]
     counters: list[Any]
+    expects_checkpoint: bool = False
     stored: "asyncio.Task[None]" = field(init=False)
 
     def __post_init__(self) -> None:
@@ -52,6 +56,7 @@ class _Commit:
         self.operations += other.operations
         self.events += other.events
         self.counters += other.counters
+        self.expects_checkpoint = other.expects_checkpoint
         self._size += other._size
         return True
 
@@ -87,7 +92,7 @@ class Store:
         self.chains: Chains | None = None
         self._reviews: dict[str, Json] = {}  # the requests of HumanInTheLoopMiddleware, by the ids of their interrupts
         self._lock = asyncio.Lock()
-        self._waiting: _Commit | None = None  # the newest commit, until it gets the lock
+        self._waiting: _Commit | None = None  # the newest commit, until its append begins
         self._after: list[Any] | None = None
         self._count = 0  # of the texts in this run
 
@@ -140,13 +145,15 @@ class Store:
         *,
         corrections: Sequence[Correction] = (),
         counters: Sequence[Any] = (),
+        expects_checkpoint: bool = False,
     ) -> None:
         """Stores operations in one append with events, and applies them. They become part of `record` if it is given.
 
-        Nodes that finish during an append share the next one. It goes on if the caller is cancelled, because the next
-        text can only be read after this one.
+        Nodes that finish during an append share the next one. With `expects_checkpoint`, so does a checkpoint that
+        follows at once. The append goes on if the caller is cancelled, because the next text can only be read after
+        this one.
         """
-        commit = _Commit([*self.with_next, *operations], [*events], record, corrections, [*counters])
+        commit = _Commit([*self.with_next, *operations], [*events], record, corrections, [*counters], expects_checkpoint)
         self.with_next = []
         if not (self._waiting and self._waiting.join(commit)):
             self._waiting, commit.stored = commit, asyncio.create_task(self._commit(commit))
@@ -167,6 +174,10 @@ class Store:
 
     async def _commit(self, commit: _Commit) -> None:
         async with self._lock:
+            for _ in range(_TURNS_TO_CHECKPOINT):
+                if self._waiting is not commit or not commit.expects_checkpoint:
+                    break
+                await asyncio.sleep(0)
             if self._waiting is commit:
                 self._waiting = None
             commit.operations = self.format.split(commit.operations)

@@ -2,15 +2,23 @@
 
 A synchronous graph stores each from another thread. If the checkpoint came first, its messages would count as old, and
 readers would never get them.
+
+The writes of the last node of a step share one append with that checkpoint.
 """
 
 import threading
 import uuid
-from typing import Any
+from typing import Any, NamedTuple
 
 from langchain_core.callbacks import BaseCallbackHandler
 
 from ._display import node_namespace
+
+
+class _Node(NamedTuple):
+    graph: str  # the namespace
+    step: int
+    task_id: str
 
 
 class WriteOrder(BaseCallbackHandler):
@@ -20,18 +28,28 @@ class WriteOrder(BaseCallbackHandler):
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
-        self._running: dict[uuid.UUID, tuple[str, int]] = {}  # the namespace and the step of each node
-        self._returned: dict[str, tuple[str, int]] = {}  # by task: the namespace of its graph, and its step
+        self._running: dict[uuid.UUID, _Node] = {}
+        self._returned: dict[str, _Node] = {}  # by the id of the task
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         if namespace := node_namespace(details):
-            self._running[run_id] = namespace, details["metadata"]["langgraph_step"]
+            graph, task_id = namespace.rpartition("|")[0], namespace.rpartition(":")[2]
+            with self._changed:
+                self._running[run_id] = _Node(graph, details["metadata"]["langgraph_step"], task_id)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
-        if node := self._running.pop(run_id, None):
-            namespace, step = node
-            with self._changed:
-                self._returned[namespace.rpartition(":")[2]] = namespace.rpartition("|")[0], step
+        with self._changed:
+            if node := self._running.pop(run_id, None):
+                self._returned[node.task_id] = node
+
+    def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
+        with self._changed:
+            self._running.pop(run_id, None)
+
+    def ends_step(self, namespace: str, task_id: str) -> bool:
+        """Reports whether a node has returned, and no other node of its graph runs. A checkpoint usually follows."""
+        with self._changed:
+            return task_id in self._returned and all(node.graph != namespace for node in self._running.values())
 
     def written(self, task_id: str) -> None:
         """Notes that the checkpointer has got the writes of a node."""
@@ -42,4 +60,6 @@ class WriteOrder(BaseCallbackHandler):
     def wait(self, namespace: str, step: int) -> None:
         """Blocks until the checkpointer has got the writes of one step of a graph."""
         with self._changed:
-            self._changed.wait_for(lambda: (namespace, step) not in self._returned.values())
+            self._changed.wait_for(
+                lambda: all((node.graph, node.step) != (namespace, step) for node in self._returned.values())
+            )
