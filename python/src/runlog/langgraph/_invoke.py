@@ -33,6 +33,7 @@ from ._contexts import Contexts
 from ._display import Display
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
+from ._handler_group import HandlerGroup
 from ._input import from_conversation, is_call, is_subagents, owed_results, unseen, without_known
 from ._late import LateMessages
 from ._old_chat import OldChat, covered_by_copy
@@ -370,9 +371,9 @@ class _Invocation:
 
     async def _stream(self, input: Any, calls: ToolCalls, context: Any) -> bool:
         """Runs the graph, and returns whether it has paused."""
+        nodes = (self._display, calls, self._contexts, self._usage, self._limits, self._saver.write_order)
         # A node that a drain holds back has not begun for the later handlers.
-        handlers = [self._draining, self._display, calls, self._contexts, self._usage, self._limits]
-        handlers += [self._saver.write_order, Streams(self._display), streaming_handler()]
+        handlers = [self._draining, HandlerGroup(*nodes, Streams(self._display)), streaming_handler()]
         config = merge_configs(self._config, {"callbacks": handlers})
         modes: list[StreamMode] = ["updates", "custom"] if self._streams_custom else ["updates"]
         parts = self._graph.astream(

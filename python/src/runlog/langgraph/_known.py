@@ -1,6 +1,7 @@
 """Tells the new messages of a graph from old ones, and notices when a node edits or removes a message."""
 
 import dataclasses
+import functools
 import re
 import uuid
 from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -78,13 +79,18 @@ class Known:
         """Notes that the messages of a state are not new. A `Send` can give a node other `messages` than the chat."""
         lists: Lists = {}
         for channel, value, is_chat in self._channels(namespace, values.items()):
+            shown: dict[Key, Shown] = {}
+            has_users_message = False
             for key, message, item in self._messages(channel, value):
                 if not (entry := self._entries.get(key)):
                     entry = self._entries[key] = _Entry(shown_of(message), namespace, channel, is_chat, item)
                 entry.is_in_chat |= is_chat and is_checkpoint
-                if value is values.get("messages") and entry.is_in_chat and entry.shown.role == "user":
-                    self._workers.note_users_message(namespace)
-                lists.setdefault(channel, {})[key] = entry.shown
+                has_users_message |= entry.is_in_chat and entry.shown.role == "user"
+                shown[key] = entry.shown
+            if has_users_message and value is values.get("messages"):
+                self._workers.note_users_message(namespace)
+            if shown:
+                lists[channel] = lists.get(channel, {}) | shown
         return lists
 
     def write(self, namespace: str, writes: Sequence[tuple[str, Any]], read: Lists, answers: set[Any]) -> Changes:
@@ -218,12 +224,18 @@ class Known:
 
     def _messages(self, channel: str, value: Any) -> Iterator[tuple[Key, BaseMessage, object]]:
         for item in _items(value):
-            if isinstance(item, BaseMessage) and not isinstance(item, RemoveMessage):
+            if _is_message(type(item)):
                 item.id = item.id or str(uuid.uuid4())  # as LangGraph does a moment later
                 yield item.id, item, None
             elif channel == "messages" and isinstance(item, dict | tuple | list):  # a stored tuple is a list
                 for message in _converted(item):
                     yield message.id or id(item), message, item
+
+
+@functools.lru_cache
+def _is_message(cls: type) -> bool:
+    """Each node gets all messages, and `isinstance` is slow for the classes of pydantic."""
+    return issubclass(cls, BaseMessage) and not issubclass(cls, RemoveMessage)
 
 
 def _graph(namespace: str) -> str:

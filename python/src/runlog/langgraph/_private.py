@@ -143,13 +143,19 @@ def set_blocking_wrapper(node: ToolNode, wrapper: Any) -> None:
     node._wrap_tool_call = wrapper
 
 
+class _SilentHandler(_Handler):  # type: ignore[valid-type,misc]
+    """Only its class matters, so it needs no events."""
+
+    ignore_chain = ignore_chat_model = ignore_llm = True
+
+
 def streaming_handler() -> BaseCallbackHandler:
     """Returns a handler that makes models stream, and does not change how nodes run.
 
     The stream mode `messages` does the same. But with it, LangGraph 1.2 raises errors that an `error_handler` has
     handled.
     """
-    handler: BaseCallbackHandler = _Handler(lambda _: None, subgraphs=True)
+    handler: BaseCallbackHandler = _SilentHandler(lambda _: None, subgraphs=True)
     return handler
 
 

@@ -14,6 +14,7 @@ from langchain_core.outputs import ChatGenerationChunk, ChatResult
 
 from .._breaks import StreamEndedEarly, is_break
 from ._display import Display
+from ._handler_group import handlers_in
 from ._private import extend_model_calls, without_stream
 
 # These say why an answer has ended. LangChain does not require that of a model.
@@ -65,8 +66,7 @@ class _Repetition:
 
     def __init__(self, model: BaseChatModel, options: dict[str, Any], error: Exception, *, is_async: bool) -> None:
         """Raises the error if that call cannot help. Otherwise it withdraws the half answer."""
-        manager = options.get("run_manager")
-        streams = [one for one in getattr(manager, "handlers", ()) if isinstance(one, Streams)]
+        streams = handlers_in(options.get("run_manager"), Streams)
         is_empty = isinstance(error, ValueError) and str(error).startswith("No generations found in stream")
         has_begun = any(options["run_manager"].run_id in one.begun for one in streams)
         is_broken = is_empty or is_break(error, has_begun=has_begun)

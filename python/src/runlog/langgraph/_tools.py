@@ -51,6 +51,7 @@ from ._earlier_calls import EarlierCalls
 from ._format import Operation
 from ._isolation import interrupt_id, own_interrupt
 from ._messages import results_in
+from ._handler_group import handlers_in
 from ._private import checkpointer_of, renumber
 from ._reviews import edit_of
 from ._saver import Saver
@@ -439,5 +440,4 @@ def _may_run_again() -> bool:
 
 def calls_of(config: RunnableConfig) -> ToolCalls | None:
     """Returns the invocation to which a node belongs. A thread of the user has the config, but not the context."""
-    handlers = getattr(config.get("callbacks"), "handlers", ())
-    return _current_calls.get() or next((one for one in handlers if isinstance(one, ToolCalls)), None)
+    return _current_calls.get() or next(iter(handlers_in(config.get("callbacks"), ToolCalls)), None)

@@ -1,0 +1,50 @@
+"""Several callback handlers as one. LangChain spends time on each handler for each token, also if it ignores tokens."""
+
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+from langchain_core.callbacks import BaseCallbackHandler
+
+from .._cluster._nodes import logger
+
+H = TypeVar("H", bound=BaseCallbackHandler)
+
+
+def _forwarded(event: str) -> Callable[..., None]:
+    def forward(group: "HandlerGroup", /, *arguments: Any, **details: Any) -> None:
+        for handler in group.handlers:
+            if not (method := vars(type(handler)).get(event)):
+                continue
+            try:
+                method(handler, *arguments, **details)
+            except Exception:
+                if handler.raise_error:
+                    raise
+                logger.exception("%s.%s has raised", type(handler).__name__, event)
+
+    return forward
+
+
+class HandlerGroup(BaseCallbackHandler):
+    """Calls synchronous handlers in their order, as LangChain would. It forwards only the events below."""
+
+    run_inline = True
+    raise_error = True
+
+    def __init__(self, *handlers: BaseCallbackHandler) -> None:
+        self.handlers = handlers
+
+    on_chain_start = _forwarded("on_chain_start")
+    on_chain_end = _forwarded("on_chain_end")
+    on_chain_error = _forwarded("on_chain_error")
+    on_chat_model_start = _forwarded("on_chat_model_start")
+    on_llm_new_token = _forwarded("on_llm_new_token")
+    on_llm_end = _forwarded("on_llm_end")
+    on_llm_error = _forwarded("on_llm_error")
+    on_tool_start = _forwarded("on_tool_start")
+
+
+def handlers_in(callback_manager: object, cls: type[H]) -> list[H]:
+    """Returns the handlers of a class that a callback manager of LangChain has in groups."""
+    groups = (one for one in getattr(callback_manager, "handlers", ()) if isinstance(one, HandlerGroup))
+    return [handler for group in groups for handler in group.handlers if isinstance(handler, cls)]
