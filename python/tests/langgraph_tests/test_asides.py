@@ -78,11 +78,11 @@ async def test_a_stop_after_two_calls_of_one_node(stage: Stage, node_finishes: b
 async def test_a_stop_before_the_record_of_its_node(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     run_id, append = await stage.ask(), Store._append
 
-    async def stop_first(store: Store, commit: Any) -> None:
+    async def stop_first(store: Store, commit: Any, operations: str) -> None:
         if commit.events:
             await stage.log.cancel(run_id)
             await asyncio.wait([store.execution.hold.stopped])
-        await append(store, commit)
+        await append(store, commit, operations)
 
     monkeypatch.setattr(Store, "_append", stop_first)
     await stage.take(runs(judged(says("Done"))), run_id, "cancelled")

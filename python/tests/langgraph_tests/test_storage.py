@@ -101,9 +101,11 @@ def test_a_reader_gets_each_value_that_was_written(seed: int) -> None:
         data = (data[:at] + added + data[at + chance.choice([0, 10, 3000]) :])[:1_000_000]
         operations = writer.split([["value", Value("bytes", data)]])
         if chance.random() < 0.2:
+            if chance.random() < 0.5:
+                writer.encode(operations)
             continue  # the log has rejected the record
         while not writer.fits():
-            text = writer.encode([])
+            text = writer.encode(writer.split([]))
             assert writer.decode(text) == reader.decode(text) == []
         text = writer.encode(operations)
         for format in (writer, reader):

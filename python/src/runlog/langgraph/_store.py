@@ -180,13 +180,13 @@ class Store:
                 await asyncio.sleep(0)
             if self._waiting is commit:
                 self._waiting = None
-            commit.operations = self.format.split(commit.operations)
+            operations = self.format.split(commit.operations)
             while not self.format.fits():
-                await self._append(_Commit([], [], None, (), []))
-            await self._append(commit)
+                await self._append(_Commit([], [], None, (), []), self.format.split([]))
+            await self._append(commit, operations)
 
-    async def _append(self, commit: _Commit) -> None:
-        text, run_id = self.format.encode(commit.operations), self.execution.hold.run_id
+    async def _append(self, commit: _Commit, operations: str) -> None:
+        text, run_id = self.format.encode(operations), self.execution.hold.run_id
         record = (
             {**commit.record, "graph": text} if commit.record else {"step": f"{NAME}#{self._count + 1}", "value": text}
         )
