@@ -22,9 +22,14 @@ from stage import INTERRUPTED, TESTS, Stage, answer
 
 
 @pytest.fixture
-def old_hosts(tmp_path: Path) -> Callable[[], Any]:
+def old_commit() -> str:
+    return "5ad7ccf2"
+
+
+@pytest.fixture
+def old_hosts(tmp_path: Path, old_commit: str) -> Callable[[], Any]:
     """Returns a context in which the stage starts its hosts with the old versions."""
-    subprocess.run([REPOSITORY / "scripts/old-source.sh", "5ad7ccf2", tmp_path, "python/src"], check=True)
+    subprocess.run([REPOSITORY / "scripts/old-source.sh", old_commit, tmp_path, "python/src"], check=True)
     command, env = [REPOSITORY / "python/environment", "oldest"], os.environ | {"RUNLOG_PYTHON": "3.11"}
     folder = subprocess.check_output(command, env=env, text=True).strip()
 
@@ -73,3 +78,26 @@ async def test_the_later_interrupts_of_a_node(stage: Stage, old_hosts: Any) -> N
     await stage.turn(asks_three_times, answer(second, 2), "waiting")
     await stage.turn(asks_three_times, answer(*await stage.interrupts(), 3))
     assert await stage.contents("assistant") == ["[1, 2, 3]"]
+
+
+async def counts_to_six(run: runlog.Run) -> None:
+    def node(number: int) -> Any:
+        async def count(state: Any) -> dict[str, Any]:
+            await ledger.reach(f"node {number}")
+            return {"messages": [("ai", f"{len(state['messages'])} messages")]}
+
+        return count
+
+    await invoke(run, sequence(*map(node, range(1, 7))))
+
+
+@pytest.mark.parametrize("old_commit", ["a141172b"])
+async def test_old_and_new_hosts_take_turns(stage: Stage, old_hosts: Any) -> None:
+    run_id = await stage.ask()
+    with ledger.holding(["node 3"]):
+        await stage.release_at(counts_to_six, run_id, "node 3")
+    with old_hosts():
+        (await stage.hang(counts_to_six, run_id, "node 5")).kill()
+    await stage.take(counts_to_six, run_id)
+    assert await stage.contents("assistant") == [f"{number} messages" for number in range(1, 7)]
+    assert ledger.entries("node") == [f"node {number}" for number in (1, 2, 3, 3, 4, 5, 5, 6)]

@@ -17,6 +17,7 @@ from langgraph.checkpoint.base import (
     get_checkpoint_metadata,
 )
 from langgraph.checkpoint.serde.base import SerializerProtocol
+from langgraph.constants import START
 
 from .._runtime._threads import running_loop
 from ._contexts import Contexts
@@ -187,7 +188,7 @@ class Saver(BaseCheckpointSaver[int]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         namespace = _place_of(config)[1]
-        ends_step = self.write_order.ends_step(namespace, task_id)
+        ends_step = task_path.endswith(START) or self.write_order.ends_step(namespace, task_id)
         self.write_order.written(task_id)
         writes = self._with_edits(namespace, writes, task_id)
         output = self._display.of_writes(namespace, writes, task_id, task_path) if self._display else Output()
