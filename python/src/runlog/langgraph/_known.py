@@ -225,7 +225,8 @@ class Known:
     def _messages(self, channel: str, value: Any) -> Iterator[tuple[Key, BaseMessage, object]]:
         for item in _items(value):
             if _is_message(type(item)):
-                item.id = item.id or str(uuid.uuid4())  # as LangGraph does a moment later
+                if not item.id:
+                    item.id = str(uuid.uuid4())  # as LangGraph does a moment later
                 yield item.id, item, None
             elif channel == "messages" and isinstance(item, dict | tuple | list):  # a stored tuple is a list
                 for message in _converted(item):

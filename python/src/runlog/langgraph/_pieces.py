@@ -13,7 +13,7 @@ from collections.abc import Iterator
 Piece = bytes | tuple[int, ...]
 """Some bytes, or the numbers of earlier pieces whose bytes follow each other."""
 
-_MIN_BYTES, _MAX_BYTES = 64, 4096
+_MIN_BYTES, _MAX_BYTES = 64, 1024  # uniform data has few marks, and each change stores a whole piece again
 _UNCUT_BYTES = 1024
 _MIXER = 0x9E3779B97F4A7C15  # an odd number with well-mixed bits
 
