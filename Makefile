@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build check test e2e soak fresh race fuzz faults bench bench-compare bench-peers bench-steps bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks frameworks-js frameworks-python prerelease release notices ci
+.PHONY: help build check test e2e soak fresh race fuzz faults bench bench-compare bench-peers bench-steps bench-python bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks frameworks-js frameworks-python prerelease release notices ci
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 19
@@ -41,8 +41,12 @@ bench-compare: ## compare the Go benchmarks of two commits (BASE=main NEW=HEAD B
 bench-peers: ## compare chats, appends and reads with NATS JetStream and etcd, and rewrite the tables in docs (ROUNDS=3 LONG=10m)
 	cd bench/peers && go run . -most -rounds $(or $(ROUNDS),3) -long $(or $(LONG),0) -write ../../docs/reference/performance.md
 
-bench-steps: ## compare steps from JavaScript and Python with Restate and DBOS, and rewrite the table in docs (ROUNDS=3)
+bench-steps: ## compare steps with Restate and DBOS, rewrite the table in docs, and run bench-python (ROUNDS=3)
 	bench/steps/run --rounds $(or $(ROUNDS),3) --write $(CURDIR)/docs/reference/performance.md
+	$(MAKE) bench-python
+
+bench-python: ## compare the Python host with DBOS and LangGraph's checkpointer, and rewrite the table in docs (ROUNDS=3)
+	bench/steps/python --rounds $(or $(ROUNDS),3) --write $(CURDIR)/docs/reference/performance.md
 
 bench-archive: build ## compare appends without and with the archive (FOR=10m for each)
 	bin/runlog bench archive --single --for $(or $(FOR),10m)

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { mkdtempSync, openSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 /** @import { ChildProcess, SpawnOptions } from "node:child_process" */
 
@@ -40,6 +41,19 @@ export class Lab {
       running.delete(child);
       if (!this.#closing && !this.#stopped.has(child)) throw new Error(`${program} has ended with ${code ?? signal}: see ${log}`);
     });
+  }
+
+  /**
+   * Runs a program to its end, and returns its output. If it fails, so does the benchmark.
+   * @param {string} program @param {string[]} args @param {SpawnOptions} [options]
+   */
+  async run(program, args, options) {
+    const child = this.start(program, args, { stdio: ["ignore", "pipe", "inherit"], ...options });
+    this.#stopped.add(child);
+    const output = text(/** @type {import("node:stream").Readable} */ (child.stdout));
+    const [code, signal] = await once(child, "exit");
+    if (code !== 0) throw new Error(`${program} ${args.join(" ")} has ended with ${code ?? signal}`);
+    return output;
   }
 
   /** Starts a JavaScript program of the directory hosts. @param {string} name @param {string[]} args */

@@ -7,9 +7,9 @@ import { freePort, request, whenReady } from "../lab.js";
 
 /**
  * A client does not know the leader. So host and client use it in one of three rounds, and a follower in the others.
- * @param {Lab} lab @param {number} round @param {"js" | "python"} language
+ * @param {Lab} lab @param {number} round
  */
-export async function startRunlog(lab, round, language) {
+export async function startNodes(lab, round) {
   const nodes = ["n1", "n2", "n3"].map((id) => ({ id, raft: `127.0.0.1:${freePort()}`, http: `127.0.0.1:${freePort()}` }));
   const members = nodes.map(({ id, raft, http }) => `${id}=${raft}@${http}`).join(",");
   const servers = nodes.map(({ id, raft, http }) =>
@@ -19,7 +19,12 @@ export async function startRunlog(lab, round, language) {
   const { leader } = /** @type {{ leader: string }} */ (await (await request(`http://${nodes[0].http}/v1/cluster`)).json());
   const first = nodes.findIndex(({ id }) => id === leader) + round;
   const urls = nodes.map((_, i) => `http://${nodes[(first + i) % nodes.length].http}`);
+  return { servers, urls };
+}
 
+/** @param {Lab} lab @param {number} round @param {"js" | "python"} language */
+export async function startRunlog(lab, round, language) {
+  const { servers, urls } = await startNodes(lab, round);
   const log = runlog(urls);
   /** @param {Job} job */
   const call = async (job) => /** @type {Answer} */ (await log.result((await log.ask(job)).runId));
