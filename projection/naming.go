@@ -42,6 +42,7 @@ type naming struct {
 
 	messages   map[string]*messageUse // what ids refer to in the current run, by the producer's id
 	calls      map[string]*callUse    // calls of the current run, and calls of earlier runs without a result
+	answered   []string               // the producer's ids of the calls that have got a result in the current run
 	given      map[string]*callUse    // calls without a result whose id was replaced, by the ids that refer to them
 	results    map[uint64]uint64      // by hash of a tool message's id: the hash of its call
 	activities map[string]string      // the unique ids of activities, by the producer's id
@@ -72,6 +73,7 @@ type messageUse struct {
 
 // callUse is one call.
 type callUse struct {
+	id       string // the producer's
 	name     string
 	owner    string // the call's message; "" if a snapshot has removed the call
 	count    int    // how many calls of the run had the same producer's id when it began
@@ -94,11 +96,12 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 func (n *naming) begin(run uint64) {
 	n.run, n.ended, n.thinking, n.turn = run, false, thinking{}, turnNames{}
 	clear(n.messages)
-	for id, c := range n.calls {
-		if c.answered {
+	for _, id := range n.answered {
+		if c := n.calls[id]; c != nil && c.answered { // a later call can have the id
 			delete(n.calls, id)
 		}
 	}
+	n.answered = nil
 }
 
 // next starts the run after the current one, if the current one has begun.
@@ -263,7 +266,7 @@ func (n *naming) callOfResult(id string) string {
 
 // addCall adds a new call and returns it.
 func (n *naming) addCall(id string) *callUse {
-	c := new(callUse)
+	c := &callUse{id: id}
 	if old := n.calls[id]; old != nil {
 		c.count = old.count
 	}
@@ -289,7 +292,9 @@ func (n *naming) answer(name string) {
 		c = n.calls[name]
 	}
 	if c != nil && c.name == name {
-		c.answered = true
+		if !c.answered {
+			c.answered, n.answered = true, append(n.answered, c.id)
+		}
 		for _, id := range []string{name, strings.TrimSuffix(name, runMark+strconv.FormatUint(n.used[hashID(callIDs, name)], 10))} {
 			if n.given[id] == c {
 				delete(n.given, id)

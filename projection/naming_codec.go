@@ -102,8 +102,10 @@ func (d *decoder) names(n *naming) {
 	}
 	for range d.count() {
 		id := d.Text()
-		c := &callUse{name: d.Text(), owner: d.Text(), count: int(d.Uvarint()), answered: d.Flag()}
-		if put(&n.calls, id, c); !c.answered {
+		c := &callUse{id: id, name: d.Text(), owner: d.Text(), count: int(d.Uvarint()), answered: d.Flag()}
+		if put(&n.calls, id, c); c.answered {
+			n.answered = append(n.answered, id)
+		} else {
 			n.give(id, c)
 		}
 	}

@@ -265,6 +265,6 @@ func (r *renaming) enterCall(id, owner string, snapshot bool) string {
 		return c.name
 	}
 	r.note(callIDs, id)
-	put(&r.calls, id, &callUse{name: id, owner: owner})
+	put(&r.calls, id, &callUse{id: id, name: id, owner: owner})
 	return id
 }
