@@ -18,9 +18,14 @@ import (
 // A checkpoint is written when the records since the last one are larger than threadCheckpointBytes and than half of
 // the projection. So a thread's checkpoints take about twice as much space as its records. Each run counts as
 // runFoldCost more than its records, because opening a run costs about as much.
+//
+// Before the flusher writes a checkpoint, it looks up each run of its lineage. So on its way through a long thread, a
+// read also waits for lookupCost bytes for each of these runs. Otherwise its cost would be quadratic. The ends of
+// its last two runs are an exception, because the next read continues there.
 const (
 	threadCheckpointBytes = 64 << 10
 	runFoldCost           = 2 << 10
+	lookupCost            = runFoldCost / 4
 )
 
 // threadFolder processes a list of runs.
@@ -106,12 +111,15 @@ func (f *threadFolder) nearest(kind projection.Kind, to event.Offset) (run int, 
 // run processes the records [from, to) of run i.
 func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) error {
 	f.far += runFoldCost
+	lookups := i * lookupCost
 	if from < to {
 		err := f.runs[i].Each(ctx, from, func(r event.Record) bool {
 			f.fold.Apply(r)
 			f.far += len(r.Raw)
 			if r.Offset+1 < to {
-				f.checkpoint(i, r.Offset+1)
+				if f.far >= lookups {
+					f.checkpoint(i, r.Offset+1)
+				}
 				return true
 			}
 			return false
@@ -120,7 +128,9 @@ func (f *threadFolder) run(ctx context.Context, i int, from, to event.Offset) er
 			return err
 		}
 	}
-	f.checkpoint(i, to)
+	if f.far >= lookups || i >= len(f.prefixes)-2 {
+		f.checkpoint(i, to)
+	}
 	return ctx.Err()
 }
 
