@@ -45,7 +45,7 @@ bench-steps: ## compare steps with Restate and DBOS, rewrite the table in docs, 
 	bench/steps/run --rounds $(or $(ROUNDS),3) --write $(CURDIR)/docs/reference/performance.md
 	$(MAKE) bench-python
 
-bench-python: ## compare the Python host with DBOS and LangGraph's checkpointer, and rewrite the table in docs (ROUNDS=3)
+bench-python: ## compare Python hosts with DBOS and LangGraph's checkpointer, and rewrite the table in docs (ROUNDS=3)
 	bench/steps/python --rounds $(or $(ROUNDS),3) --write $(CURDIR)/docs/reference/performance.md
 
 bench-archive: build ## compare appends without and with the archive (FOR=10m for each)

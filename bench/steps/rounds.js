@@ -1,10 +1,12 @@
 // Rounds in which the systems take turns, and the ratios of their figures.
 import { Lab } from "./lab.js";
-import { quantile } from "./load.js";
 
 /** @typedef {Record<string, number>} Figures */
 /** The figures of each system in each round. @typedef {Record<string, Figures[]>} Rounds */
-/** Starts the servers of a system, and measures it. @typedef {(lab: Lab, round: number) => Promise<Figures>} Measurement */
+/**
+ * Starts the servers of a system, and measures it.
+ * @typedef {(lab: Lab, round: number) => Promise<Figures>} Measurement
+ */
 
 /**
  * Measures some systems once in each round, with new servers. Every second round has the opposite order.
@@ -31,4 +33,7 @@ export const valuesOf = (rounds, system, figure) =>
   (rounds[system] ?? []).map((figures) => figures[figure]).filter(Number.isFinite);
 
 /** It is NaN without values. @param {number[]} values */
-export const median = (values) => quantile(values, 0.5) ?? NaN;
+export function median(values) {
+  const [sorted, middle] = [values.toSorted((a, b) => a - b), (values.length - 1) / 2];
+  return (sorted[Math.floor(middle)] + sorted[Math.ceil(middle)]) / 2;
+}

@@ -18,7 +18,7 @@ function program(name) {
 /** PostgreSQL does not run as root. */
 const owner = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : undefined;
 
-/** Runs a program of PostgreSQL, and returns its output. @param {Lab} lab @param {string} name @param {string[]} args */
+/** Returns the output of a program of PostgreSQL. @param {Lab} lab @param {string} name @param {string[]} args */
 const run = (lab, name, ...args) =>
   execFileSync(program(name), args, { cwd: lab.dir, encoding: "utf8", ...owner }).trim();
 
