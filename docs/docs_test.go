@@ -260,20 +260,20 @@ func TestPackages(t *testing.T) {
 	}
 }
 
-// Each figure of the README links to the section that has it. A new measurement must change both.
+// Each figure of the README links to the section that has it, with the same range. A new measurement must change both.
 func TestReadmeFigures(t *testing.T) {
 	t.Parallel()
-	figure := regexp.MustCompile(`\[(\d[^\]]*)\]\(docs/reference/performance.md(#[\w-]+)\)`)
+	figure := regexp.MustCompile(`\[(\d[^\]]*)\]\(docs/reference/performance.md(#[\w-]+)\)( \([\d.]+–[\d.]+\))?`)
 	figures := figure.FindAllStringSubmatch(page(t, filepath.Join(root, "README.md")), -1)
-	if len(figures) != 5 {
-		t.Errorf("the README has %d figures, want five", len(figures))
+	if len(figures) != 9 {
+		t.Errorf("the README has %d figures, want nine", len(figures))
 	}
 	withoutCommas := strings.NewReplacer(",", "").Replace
 	sections := strings.Split(withoutCommas(page(t, "reference/performance.md")), "\n## ")
 	for _, f := range figures {
-		cell := regexp.MustCompile(`\| ` + regexp.QuoteMeta(withoutCommas(f[1])) + `\b`)
+		cell := regexp.MustCompile(`\| ` + regexp.QuoteMeta(withoutCommas(f[1])+f[3]) + `( \||\. )`)
 		if !slices.ContainsFunc(sections, func(s string) bool { return anchors("## " + s)[f[2]] && cell.MatchString(s) }) {
-			t.Errorf("the README says %s, but reference/performance.md%s does not", f[1], f[2])
+			t.Errorf("the README says %s%s, but reference/performance.md%s does not", f[1], f[3], f[2])
 		}
 	}
 }
