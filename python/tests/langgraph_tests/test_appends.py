@@ -90,6 +90,13 @@ def stored_channels(run: runlog.Run) -> list[str]:
     return [channel for checkpoint in newest for channel, _ in state.writes[checkpoint].values()]
 
 
+@pytest.fixture
+def endless_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Writes that expect a checkpoint are not stored without it."""
+    monkeypatch.setattr("runlog.langgraph._store._TURNS_TO_CHECKPOINT", 10**12)
+
+
+@pytest.mark.usefixtures("endless_wait")
 async def test_a_finished_node_is_stored_while_another_one_runs(stage: Stage) -> None:
     async def waits(_: MessagesState) -> None:
         await until(lambda: "messages" in stored_channels(runlog.current_run()))
@@ -98,6 +105,7 @@ async def test_a_finished_node_is_stored_while_another_one_runs(stage: Stage) ->
     assert await stage.contents("assistant") == ["Done"]
 
 
+@pytest.mark.usefixtures("endless_wait")
 async def test_a_functional_task_is_stored_while_its_entrypoint_runs(stage: Stage) -> None:
     @task
     async def fetch() -> str:

@@ -224,7 +224,8 @@ class Known:
 
     def _messages(self, channel: str, value: Any) -> Iterator[tuple[Key, BaseMessage, object]]:
         for item in _items(value):
-            if _is_message(type(item)):
+            cls: type = type(item)
+            if _is_message(cls):
                 if not item.id:
                     item.id = str(uuid.uuid4())  # as LangGraph does a moment later
                 yield item.id, item, None

@@ -56,7 +56,7 @@ class _Commit:
         self.operations += other.operations
         self.events += other.events
         self.counters += other.counters
-        self.expects_checkpoint = other.expects_checkpoint
+        self.expects_checkpoint &= other.expects_checkpoint
         self._size += other._size
         return True
 
@@ -153,7 +153,9 @@ class Store:
         follows at once. The append goes on if the caller is cancelled, because the next text can only be read after
         this one.
         """
-        commit = _Commit([*self.with_next, *operations], [*events], record, corrections, [*counters], expects_checkpoint)
+        commit = _Commit(
+            [*self.with_next, *operations], [*events], record, corrections, [*counters], expects_checkpoint
+        )
         self.with_next = []
         if not (self._waiting and self._waiting.join(commit)):
             self._waiting, commit.stored = commit, asyncio.create_task(self._commit(commit))

@@ -49,9 +49,9 @@ from ._display import Display, node_namespace
 from ._draining import Draining
 from ._earlier_calls import EarlierCalls
 from ._format import Operation
+from ._handler_group import handlers_in
 from ._isolation import interrupt_id, own_interrupt
 from ._messages import results_in
-from ._handler_group import handlers_in
 from ._private import checkpointer_of, renumber
 from ._reviews import edit_of
 from ._saver import Saver
