@@ -86,7 +86,7 @@ func writeBatch(tx *transaction, r *stored.Run, b *event.Batch, p *producing, wa
 		}
 	}
 	reviveRun(tx, r)
-	tx.touchRun(r)
+	tx.touchAppended(r, b.Events)
 	tx.noteLease(r, true)
 	tx.effects.Write(r.SID[:])
 	tx.effect(uint64(first), uint64(r.Tail), r.Chain, uint64(r.Epoch), r.Used, uint64(len(r.Open)), r.Producers)

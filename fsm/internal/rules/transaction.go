@@ -63,6 +63,17 @@ func (tx *transaction) touchRun(r *stored.Run) {
 	tx.wake.Threads = append(tx.wake.Threads, r.Thread)
 }
 
+// touchAppended is touchRun after an append of these events. Step records alone wake the watches later.
+func (tx *transaction) touchAppended(r *stored.Run, events []event.Event) {
+	for i := range events {
+		if events[i].Header.Type != event.TypeRaw || !event.IsStepRecord(events[i].Raw) {
+			tx.touchRun(r)
+			return
+		}
+	}
+	tx.wake.Delayed = append(tx.wake.Delayed, state.ThreadRun{Thread: r.Thread, Run: r.ID})
+}
+
 // announce adds a message to the stream of changes. It contains the run directly after the change.
 func (tx *transaction) announce(kind event.ChangeKind, r *stored.Run) {
 	change := event.Change{Change: kind, RunID: r.ID, ThreadID: r.Thread, Epoch: r.Epoch, Holder: r.Holder, Tail: r.Tail, Time: tx.now}

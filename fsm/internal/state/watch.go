@@ -65,9 +65,10 @@ type Watches struct {
 type topic struct {
 	name    event.RunID
 	version atomic.Uint64
-	watches []*Watch // in no order
-	waking  bool     // a goroutine wakes them in groups
-	again   bool     // there was another change meanwhile
+	watches []*Watch    // in no order
+	waking  bool        // a goroutine wakes them in groups
+	again   bool        // there was another change meanwhile
+	delayed *time.Timer // wakes them for the changes since their last signal. nil: there are none
 }
 
 // Watch returns a watch for that name. Nothing with that name has to exist yet.
@@ -109,6 +110,7 @@ func (ws *Watches) remove(w *Watch) {
 		ws.threads--
 	}
 	if last == 0 {
+		t.cancelDelay()
 		delete(ws.topics, t.name)
 	}
 }
@@ -118,17 +120,35 @@ type WakeList struct {
 	Names   []event.RunID // of runs, or from functions such as [WatchedLock]
 	Threads []event.ThreadID
 	Changes bool // the stream of changes has new messages
+	// Delayed has the runs that have got only step records. Their watches are woken within [stepRecordDelay].
+	Delayed []ThreadRun
 }
+
+// ThreadRun names a run and its thread.
+type ThreadRun struct {
+	Thread event.ThreadID
+	Run    event.RunID
+}
+
+// stepRecordDelay is how long a step record waits for an event with which it can go to the readers. They do not get its
+// content, but a write to each of them would cost more than the step itself.
+const stepRecordDelay = 100 * time.Millisecond
 
 // Wake wakes the watches of the list.
 func (ws *Watches) Wake(list WakeList) {
-	if len(list.Names) == 0 && !list.Changes {
+	if len(list.Names) == 0 && len(list.Delayed) == 0 && !list.Changes {
 		return
 	}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if len(ws.topics) == 0 {
 		return
+	}
+	for _, r := range list.Delayed {
+		ws.delay(ws.topics[r.Run])
+		if ws.threads > 0 {
+			ws.delay(ws.topics[WatchedThread(r.Thread)])
+		}
 	}
 	for _, id := range list.Names {
 		ws.changed(ws.topics[id])
@@ -143,6 +163,33 @@ func (ws *Watches) Wake(list WakeList) {
 	}
 }
 
+// delay wakes the watches of a topic after stepRecordDelay, unless another change wakes them before. t can be nil. The
+// caller must hold mu.
+func (ws *Watches) delay(t *topic) {
+	if t == nil {
+		return
+	}
+	ws.version++
+	t.version.Store(ws.version)
+	if t.delayed != nil {
+		return
+	}
+	t.delayed = time.AfterFunc(stepRecordDelay, func() {
+		ws.mu.Lock()
+		defer ws.mu.Unlock()
+		if t.delayed != nil { // it can be cancelled while this function waits for the lock
+			ws.changed(t)
+		}
+	})
+}
+
+func (t *topic) cancelDelay() {
+	if t.delayed != nil {
+		t.delayed.Stop()
+		t.delayed = nil
+	}
+}
+
 // changed wakes the watches of a topic. If there are many, another goroutine does this, because Apply must not wait. t
 // can be nil. The caller must hold mu.
 func (ws *Watches) changed(t *topic) {
@@ -151,6 +198,7 @@ func (ws *Watches) changed(t *topic) {
 	}
 	ws.version++
 	t.version.Store(ws.version)
+	t.cancelDelay()
 	if len(t.watches) <= groupSize && !t.waking {
 		for _, w := range t.watches {
 			w.signal()
