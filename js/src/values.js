@@ -42,6 +42,8 @@ const all = {
     [type.name, /** @type {Type} */ ({ is: (value) => value instanceof type, json: (value) => Array.from(value), value: (json) => new type(json) })])),
 };
 
+const basicEntries = Object.entries(basic), allEntries = Object.entries(all);
+
 /**
  * encode returns the JSON of a value. Bytes become base64, and a BigInt a string with its digits.
  * @param {unknown} value
@@ -50,7 +52,8 @@ const all = {
  * @returns {{ json: string, types?: Types }}
  */
 export function encode(value, exact, what) {
-  const known = Object.entries(exact ? all : basic), watch = what ? lossWatcher(what) : undefined;
+  if (typeof value === "string") return { json: JSON.stringify(value) };
+  const known = exact ? allEntries : basicEntries, watch = what ? lossWatcher(what) : undefined;
   /** @type {Types} */
   const types = [];
   /** The objects that are being written, the outermost first. @type {Array<{ key: string, written: unknown, own: unknown }>} */

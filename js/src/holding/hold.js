@@ -282,8 +282,7 @@ export class Hold {
    * @returns {Promise<T>}
    */
   #inOrder(work) {
-    this.#requests++;
-    const done = this.#last.then(work), over = () => this.#requests--;
+    const done = ++this.#requests === 1 ? work() : this.#last.then(work), over = () => this.#requests--;
     this.#last = done.then(over, over);
     return done;
   }

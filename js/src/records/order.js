@@ -1,6 +1,6 @@
 // The order in which the code of one scope has called steps and got their results. A new host repeats it.
 import { RunlogError } from "../error.js";
-import { afterTurn, longestTimerMs, quickTurns, turn } from "../platform/pause.js";
+import { afterTurn, longestTimerMs, quickTurns } from "../platform/pause.js";
 import { EarlyCalls, withoutNumber } from "./early-calls.js";
 import { OptionalResults } from "./optional-results.js";
 import { Replies, isModelCall } from "./replies.js";
@@ -160,7 +160,15 @@ export class Order {
 
   /** live resolves when it is the turn of a result that was just stored. */
   live() {
-    return (this.#line = Promise.resolve(this.#line).then(turn).then(() => void (this.#seen++, this.#open--)));
+    const before = this.#line ?? Promise.resolve();
+    return (this.#line = new Promise((resolve) => {
+      const handOver = () => {
+        this.#seen++;
+        this.#open--;
+        resolve();
+      };
+      void before.then(() => afterTurn(handOver));
+    }));
   }
 
   /**

@@ -26,8 +26,9 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
   if (!call) {
     const { json, types } = encode(value, exact, `the result of the step ${name}`);
     const emitted = (recall && attempt.emitted) || undefined;
-    await outbox.store(() => [...attempt.kept(), write(stepRecord({ step: name, value: JSON.parse(json), types, emitted, notes, context, ...attempt.cost }))]);
-    return decode(JSON.parse(json), types);
+    const record = { step: name, value: JSON.parse(json), types, emitted, notes, context, ...attempt.cost };
+    await outbox.store(() => [...attempt.kept(), write(stepRecord(record))]);
+    return decode(record.value, types);
   }
   const result = resultEvent(call.id, value, call.metadata?.(value), exact);
   const isText = typeof value === "string";

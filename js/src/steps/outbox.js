@@ -1,6 +1,7 @@
 import { stepRecord } from "../events.js";
 import { isRefusedEvent } from "../holding/hold.js";
 import { batches, checkOneAppend, write } from "../holding/written.js";
+/** @import { Timer } from "../types.js" */
 
 /**
  * @typedef {Object} Speaker a step that streams live events
@@ -30,7 +31,9 @@ export class Outbox {
   hasBegun = false;
   /** The start records that go with the next append. @type {string[]} */
   #deferred = [];
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  /** When the first of them was made. */
+  #deferredAt = 0;
+  /** Quick steps share it, because a timer costs much more than a look at the clock. @type {Timer | undefined} */
   #timer;
   /** The number of deferred records that have joined the line, and are not in the log. */
   #underway = 0;
@@ -66,9 +69,17 @@ export class Outbox {
    * @param {string} event
    */
   defer(event) {
-    this.#deferred.push(event);
-    this.#timer ??= setTimeout(() => this.#hold.signal.aborted || this.#streamDeferred(), deferMs);
+    if (this.#deferred.push(event) === 1) this.#deferredAt = performance.now();
+    if (this.#timer === undefined) this.#timer = setTimeout(this.#streamOverdue, deferMs);
   }
+
+  #streamOverdue = () => {
+    this.#timer = undefined;
+    if (this.#deferred.length === 0 || this.#hold.signal.aborted) return;
+    const leftMs = this.#deferredAt + deferMs - performance.now();
+    if (leftMs >= 1) this.#timer = setTimeout(this.#streamOverdue, leftMs);
+    else this.#streamDeferred();
+  };
 
   /** takeUnsent returns the start records that a host has not sent when it stops, unless earlier ones may be missing. */
   takeUnsent() {
@@ -105,8 +116,6 @@ export class Outbox {
   }
 
   #takeDeferred() {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
     this.#underway += this.#deferred.length;
     return this.#deferred.splice(0);
   }

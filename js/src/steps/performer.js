@@ -47,15 +47,19 @@ export class Performer {
   }
 
   /**
-   * perform returns the outcome of a step without a record when it is its turn.
+   * perform returns the outcome of a step without a record. It waits until the scope has used its stored results.
    * @param {Task} task
    * @param {object} called what the step's first `begin` says about the call
    */
   async perform(task, called) {
-    const { name, scope, awaited } = task, { admission, runner, waiter } = this.#parts;
+    const { name, scope, awaited } = task, { admission, hold, place, runner, waiter } = this.#parts;
     scope.throwIfStopped();
     const earlier = this.#earlierOf(task);
-    await this.#catchUp(scope);
+    await scope.order.replayed();
+    if (hold.test?.onlyReads) hold.stop(new RunlogError("released", "the check has reached the end of the records"));
+    await place.take();
+    scope.throwIfStopped();
+    if (scope.ended === "retried") throw new Abandoned();
     const start = this.#startOf(task, earlier, called);
     const inherited = start.past.recordOf(name);
     if (inherited) return this.#adopt(task, start, inherited);
@@ -92,19 +96,6 @@ export class Performer {
     const { earlier, calls } = this.#parts.journal;
     const step = callId === undefined ? earlier.step(name) : earlier.takeTool(callId);
     return scope.outer?.origin || (callId !== undefined && calls.has(callId)) ? undefined : step;
-  }
-
-  /**
-   * catchUp resolves when a scope may do something new.
-   * @param {Task["scope"]} scope
-   */
-  async #catchUp(scope) {
-    await scope.order.replayed();
-    const { hold, place } = this.#parts;
-    if (hold.test?.onlyReads) hold.stop(new RunlogError("released", "the check has reached the end of the records"));
-    await place.take();
-    scope.throwIfStopped();
-    if (scope.ended === "retried") throw new Abandoned();
   }
 
   /**

@@ -35,27 +35,36 @@ export function scopeOf(run) {
  * @typedef {Partial<Pick<Task, "repeat" | "retry" | "timeoutMs" | "endsWith" | "hurriesWith" | "exact" | "doubtful" | "watch">>} Options of a step
  */
 
-/** Scope is the agent, or the function of one step. It numbers the names of the steps directly inside it. */
+/**
+ * Scope is the agent, or the function of one step. It numbers the names of the steps directly inside it.
+ *
+ * Most steps have no steps inside them, so a scope makes its collections at their first use. Its entry in a WeakMap
+ * keeps it until the next full garbage collection.
+ */
 export class Scope {
   #steps;
   #entered = performance.now();
   /** @type {import("../records/order.js").Order | undefined} */
   #order;
-  /** @type {Map<string, number>} */
-  #counts = new Map();
-  /** Names that may have been used inside a step, although this scope has counted them. @type {Set<string>} */
-  #doubtful = new Set();
-  /** The answers of `changed`. @type {Map<string, Promise<boolean>>} */
-  #changes = new Map();
+  /** @type {Map<string, number> | undefined} */
+  #counts;
+  /**
+   * Names that may have been used inside a step, although this scope has counted them.
+   * @type {Set<string> | undefined}
+   */
+  #doubtful;
+  /** The answers of `changed`. @type {Map<string, Promise<boolean>> | undefined} */
+  #changes;
+  /** @type {Set<Promise<unknown>> | undefined} */
+  #running;
+  /** @type {Races | undefined} */
+  #races;
   /** What was noted in this scope. A new host skips a finished step, so its record keeps them. @type {Note[]} */
   notes = [];
   /** How the code of this scope has ended. `retried`: its step runs again in another scope. @type {"returned" | "failed" | "retried" | undefined} */
   ended;
-  /** The steps of this scope that were called and have not ended. @type {Set<Promise<unknown>>} */
-  running = new Set();
-  /** Those that have a stored result are only counted. */
+  /** The running steps that have a stored result are only counted. */
   replaying = new Count();
-  races = new Races();
   refusals = new Refusals();
   /** Ends the code of this scope with an error, from outside that code. @type {(error: unknown) => void} */
   crash = () => {};
@@ -90,6 +99,19 @@ export class Scope {
     return (this.#order ??= this.#steps.orderOf(this, this.#entered));
   }
 
+  /** The steps of this scope that were called and have not ended. */
+  get running() {
+    return (this.#running ??= new Set());
+  }
+
+  get hasRunning() {
+    return Boolean(this.#running?.size);
+  }
+
+  get races() {
+    return (this.#races ??= new Races());
+  }
+
   /** Whether an earlier host came further in this scope than this one is. */
   get isReplaying() {
     return this.#order?.isBehind ?? this.past.recordsIn(this.prefix).length > 0;
@@ -97,7 +119,7 @@ export class Scope {
 
   /** Whether this host or an earlier one has called a step in this scope. */
   get hasSteps() {
-    return this.#counts.size > 0 || this.past.recordsIn(this.prefix).length > 0;
+    return this.#counts !== undefined || this.past.recordsIn(this.prefix).length > 0;
   }
 
   /** Whether no step may begin in this scope. That is also so if this host cannot follow the earlier ones. */
@@ -208,6 +230,7 @@ export class Scope {
     const store = () => this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
     // A call that is due can come from a parallel branch in this turn. For a later call, a wait would let other results overtake.
     const decide = () => (isNew() ? store() : this.order.isCallDue && turn().then(() => isNew() && store()));
+    this.#changes ??= new Map();
     const answer = this.#changes.get(name) ?? this.ready().then(decide);
     if (!this.#changes.has(name)) void this.#steps.track(answer);
     this.#changes.set(name, answer);
@@ -224,7 +247,7 @@ export class Scope {
 
   /** countOf returns how often this host has used a name. @param {string} name */
   countOf(name) {
-    return this.#counts.get(name) ?? 0;
+    return this.#counts?.get(name) ?? 0;
   }
 
   /**
@@ -303,12 +326,12 @@ export class Scope {
    * @param {boolean | undefined} doubtful
    */
   #number(name, doubtful) {
-    const count = (this.#counts.get(name) ?? 0) + 1;
-    if (doubtful) this.#doubtful.add(name);
-    if (count > 1 && this.#doubtful.has(name)) {
+    const count = this.countOf(name) + 1;
+    if (doubtful) (this.#doubtful ??= new Set()).add(name);
+    if (count > 1 && this.#doubtful?.has(name)) {
       throw new TypeError(`this runtime cannot tell whether the step ${name} is inside another step. Give it a name that is used once, or call \`step.step\` of the outer step`);
     }
-    this.#counts.set(name, count);
+    (this.#counts ??= new Map()).set(name, count);
     return `${this.prefix}${escaped(name)}#${count}`;
   }
 }

@@ -376,7 +376,7 @@ export class Steps {
    */
   end(scope, how) {
     scope.ended = how;
-    if (scope.running.size > 0) this.#waits.abandon();
+    if (scope.hasRunning) this.#waits.abandon();
   }
 
   /**
