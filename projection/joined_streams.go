@@ -1,10 +1,28 @@
 package projection
 
+import "bytes"
+
 // runStreams has the chunk streams that are open in the run. Those of the client can differ: an event that [Joined] has
 // corrected or added ends the stream of another agent than the run's event does.
 type runStreams struct {
 	lanes lanes
-	args  map[string][]byte // by lane: the arguments of its call so far, as a JSON string without its quotes
+	args  map[string]argBlocks // by lane: the arguments of its call so far
+}
+
+// argBlocks is a JSON string without its quotes. Each joined reader has its own. One growing slice would copy long
+// arguments five times.
+type argBlocks [][]byte
+
+// argBlockBytes is the size from which a block takes no more deltas.
+const argBlockBytes = 512
+
+// with returns the blocks with a copy of delta at their end.
+func (b argBlocks) with(delta []byte) argBlocks {
+	if len(b) == 0 || len(b[len(b)-1]) >= argBlockBytes {
+		b = append(b, nil)
+	}
+	b[len(b)-1] = append(b[len(b)-1], delta...)
+	return b
 }
 
 // restoreStream reads the next event of the run. For a chunk, it returns the events that give the client the stream as the
@@ -21,15 +39,12 @@ func (j *Joined) restoreStream(f *fields) (out [][]byte) {
 	held := j.view.lanes.holding(s.lane.span())
 	switch {
 	case !s.start && held == nil:
-		out = j.add(s.lane.reopen(quoted(streams.args[s.lane.owner])))
+		out = j.add(s.lane.reopen(quoted(bytes.Join(streams.args[s.lane.owner], nil))))
 	case s.start && held != nil && held.kind == streamTool: // the arguments start again
 		out = j.endStream(held)
 	}
 	if delta := f.get(fDelta); s.lane.kind == streamTool && len(delta) > 2 {
-		if streams.args == nil {
-			streams.args = map[string][]byte{}
-		}
-		streams.args[s.lane.owner] = append(streams.args[s.lane.owner], delta[1:len(delta)-1]...)
+		put(&streams.args, s.lane.owner, streams.args[s.lane.owner].with(delta[1:len(delta)-1]))
 	}
 	return out
 }
