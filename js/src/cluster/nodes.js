@@ -354,15 +354,15 @@ class Attempt {
    */
   async textOf(response) {
     const isUsed = "bodyUsed" in response && response.bodyUsed; // a program's own `fetch` can read the body, and replace `text`
-    const reader = isUsed ? undefined : response.body?.getReader?.(), decoder = new TextDecoder();
-    for (let text = ""; ; ) {
+    const reader = isUsed ? undefined : response.body?.getReader?.();
+    for (const chunks = []; ; ) {
       clearTimeout(this.#timer);
       const ms = reader ? silentMs : timeFor(Number(response.headers.get("Content-Length") ?? 4e6));
       this.#timer = setTimeout(() => this.abort(new Error(`the response has stalled for ${ms} ms`)), ms);
       if (!reader) return response.text(); // the `fetch` of React Native has no streams
       const { done, value } = await reader.read();
-      text += decoder.decode(value, { stream: !done });
-      if (done) return text;
+      if (value) chunks.push(value);
+      if (done) return decodeAll(chunks);
     }
   }
 
@@ -390,6 +390,15 @@ class Attempt {
  * @param {number} bytes
  */
 const timeFor = (bytes, isShort = false) => Math.round((isShort ? shortMs : 15_000) + bytes / 64);
+
+/**
+ * decodeAll returns the text of a body. Most have one chunk, for which Node.js then needs no decoder with a state.
+ * @param {Uint8Array[]} chunks
+ */
+function decodeAll(chunks) {
+  const decoder = new TextDecoder();
+  return chunks.map((chunk, at) => decoder.decode(chunk, { stream: at < chunks.length - 1 })).join("");
+}
 
 /** @param {string} address */
 function baseOf(address) {

@@ -27,6 +27,7 @@ export const randomHex = (length) => hexOf(hasSecureRandom() ? crypto.getRandomV
 
 /** randomUUID returns a UUID of version 4. */
 export function randomUUID() {
+  if (typeof globalThis.crypto?.randomUUID === "function") return crypto.randomUUID(); // it is much faster
   const hex = randomHex(16), variant = "89ab"[parseInt(hex[16], 16) % 4];
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-${variant}${hex.slice(17, 20)}-${hex.slice(20)}`;
 }
