@@ -282,7 +282,8 @@ export class Hold {
    * @returns {Promise<T>}
    */
   #inOrder(work) {
-    const done = ++this.#requests === 1 ? work() : this.#last.then(work), over = () => this.#requests--;
+    this.#requests++;
+    const done = this.#last.then(work), over = () => this.#requests--;
     this.#last = done.then(over, over);
     return done;
   }
