@@ -103,8 +103,17 @@ const groupBytes = 64 << 20
 // table is one Parquet file.
 type table[Row any] struct {
 	file  bytes.Buffer
-	rows  *parquet.GenericWriter[Row]
+	rows  rowWriter[Row]
 	bytes int // of the text in the open row group
+}
+
+// rowWriter is a [parquet.GenericWriter]. With that type in a field, each package that uses a [Writer] would compile the
+// library's generic code again.
+type rowWriter[Row any] interface {
+	Write([]Row) (int, error)
+	Size() int64
+	Flush() error
+	Close() error
 }
 
 // newTable starts a file.
