@@ -37,7 +37,7 @@ func (h *harness) appendStream(headers ...string) *appendStream {
 func openAppends(t testing.TB, client *http.Client, url string, headers ...string) *appendStream {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
-	t.Cleanup(cancel)
+	cleanup(t, cancel)
 	r, w := io.Pipe()
 	req, err := http.NewRequestWithContext(ctx, "POST", url+"/v1/append", r)
 	if err != nil {
@@ -54,7 +54,7 @@ func openAppends(t testing.TB, client *http.Client, url string, headers ...strin
 		b, _ := io.ReadAll(resp.Body)
 		t.Fatalf("%s %v %s", resp.Status, resp.Header, b)
 	}
-	t.Cleanup(func() { w.Close(); resp.Body.Close() })
+	cleanup(t, func() { w.Close(); resp.Body.Close() })
 	return &appendStream{t, w, resp, bufio.NewReader(resp.Body)}
 }
 
@@ -369,6 +369,7 @@ func (l *gatedLog) AppendAll(ctx context.Context, appends []*event.Append, answe
 
 // A node reads only as many lines as its limits allow. When there are answers, the rest follows.
 func TestAppendStreamBackPressure(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const limit = 1000
 	lines := tier.Pick(6*limit, 20*limit)

@@ -37,7 +37,7 @@ func (h *harness) raw() (conn net.Conn, ask func(request string) string) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.t.Cleanup(func() { conn.Close() })
+	cleanup(h.t, func() { conn.Close() })
 	answers := bufio.NewReader(conn)
 	return conn, func(request string) string {
 		h.t.Helper()

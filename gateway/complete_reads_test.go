@@ -64,10 +64,9 @@ func (n *disturbedNode) Backup(_ context.Context, w io.Writer) error {
 	return nil
 }
 
-// startDisturbed returns a node with the thread t, which has the long run r and a short one, and with two long plain streams.
-func startDisturbed(t *testing.T) (*harness, *disturbedNode) {
-	n := &disturbedNode{testNode: newNode(t, event.LevelCurrent)}
-	h := serve(t, n.testNode, func(c *Config) { c.Reader, c.Threads, c.Streams, c.RunStreams, c.Cluster = n, n, n, n, n })
+// newLongLogs returns a node with the thread t, which has the long run r and a short one, and with two long plain streams.
+func newLongLogs(t *testing.T) *testNode {
+	h := start(t)
 	part := fmt.Sprintf(`{"type":"CUSTOM","name":"n","value":%q}`, strings.Repeat("x", flow.ChunkBytes))
 	h.append("r", startIn("t"))
 	h.must(201, "PUT", "/v1/stream/json", "", asJSON...)
@@ -79,7 +78,13 @@ func startDisturbed(t *testing.T) (*harness, *disturbedNode) {
 	}
 	h.append("r", finished())
 	h.append("next", startIn("t"), finished())
-	return h, n
+	return h.node
+}
+
+// serveDisturbed starts a gateway that has its own faults. So several of them can read from one node.
+func serveDisturbed(t *testing.T, node *testNode) (*harness, *disturbedNode) {
+	n := &disturbedNode{testNode: node}
+	return serve(t, node, func(c *Config) { c.Reader, c.Threads, c.Streams, c.RunStreams, c.Cluster = n, n, n, n, n }), n
 }
 
 // transports have a function that sends a request to a gateway in their way.
@@ -87,14 +92,14 @@ var transports = map[string]func(*harness, *http.Request) (*http.Response, error
 	"HTTP/1.1": func(h *harness, r *http.Request) (*http.Response, error) { return h.http.Do(r) },
 	"gzip": func(h *harness, r *http.Request) (*http.Response, error) {
 		decompressing := &http.Transport{}
-		h.t.Cleanup(decompressing.CloseIdleConnections)
+		cleanup(h.t, decompressing.CloseIdleConnections)
 		return decompressing.RoundTrip(r)
 	},
 	"HTTP/2": func(h *harness, r *http.Request) (*http.Response, error) {
 		srv := httptest.NewUnstartedServer(nil)
 		srv.Config, srv.EnableHTTP2 = NewServer(h.gw, nil), true
 		srv.StartTLS()
-		h.t.Cleanup(srv.Close)
+		cleanup(h.t, srv.Close)
 		r.URL.Scheme, r.URL.Host, r.Host = "https", srv.Listener.Addr().String(), ""
 		resp, err := srv.Client().Do(r)
 		if err == nil && resp.ProtoMajor != 2 {
@@ -107,7 +112,7 @@ var transports = map[string]func(*harness, *http.Request) (*http.Response, error
 		if err != nil {
 			h.t.Fatal(err)
 		}
-		h.t.Cleanup(func() { conn.Close() })
+		cleanup(h.t, func() { conn.Close() })
 		fmt.Fprintf(conn, "GET %s HTTP/1.0\r\nHost: %s\r\nAccept: %s\r\n\r\n", r.URL.RequestURI(), r.URL.Host, r.Header.Get("Accept"))
 		return http.ReadResponse(bufio.NewReader(conn), r)
 	},
@@ -146,6 +151,7 @@ func TestReadsAreCompleteOrAborted(t *testing.T) {
 		},
 		behind: func(*harness) error { return &event.OffsetOutOfRange{} },
 	}
+	shared := newLongLogs(t)
 	for _, read := range []struct {
 		path, accept string
 		survives     string // the fault after which it is complete
@@ -168,7 +174,11 @@ func TestReadsAreCompleteOrAborted(t *testing.T) {
 			t.Run(read.path+" as "+read.accept+" with "+name, func(t *testing.T) {
 				t.Parallel()
 				for transport := range transports {
-					h, n := startDisturbed(t)
+					node := shared
+					if name == deletion { // only this fault changes the node
+						node = newLongLogs(t)
+					}
+					h, n := serveDisturbed(t, node)
 					whole, err := h.readWhole(transport, read.path, read.accept)
 					if err != nil {
 						t.Fatalf("%s without a fault: %v", transport, err)
@@ -187,6 +197,7 @@ func TestReadsAreCompleteOrAborted(t *testing.T) {
 // A backup goes on while its node drains. It is cut off if it fails, or if the server closes before its end.
 func TestBackupIsCompleteOrAborted(t *testing.T) {
 	t.Parallel()
+	node := newLongLogs(t)
 	for transport := range transports {
 		for name, fault := range map[string]func(*harness) error{
 			"failure": func(*harness) error { return io.ErrClosedPipe },
@@ -195,7 +206,7 @@ func TestBackupIsCompleteOrAborted(t *testing.T) {
 			if transport == "HTTP/2" && name == "close" { // it has another server
 				continue
 			}
-			h, n := startDisturbed(t)
+			h, n := serveDisturbed(t, node)
 			n.fault.Store(new(func() error { return fault(h) }))
 			if got, err := h.readWhole(transport, "/v1/backup", "*/*"); err == nil {
 				t.Errorf("%s with %s: a normal end after %d bytes", transport, name, len(got))

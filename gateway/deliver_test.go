@@ -61,7 +61,7 @@ func (h *harness) dial() (conn net.Conn) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.t.Cleanup(func() { conn.Close() })
+	cleanup(h.t, func() { conn.Close() })
 	return conn
 }
 

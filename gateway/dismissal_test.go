@@ -13,8 +13,8 @@ import (
 func makeStale(h *harness) {
 	var dismissing sync.WaitGroup
 	dismissing.Go(func() { h.gw.DismissReadersWhile(func() bool { return true }) })
-	h.t.Cleanup(dismissing.Wait)
-	h.t.Cleanup(h.gw.Drain)
+	cleanup(h.t, dismissing.Wait)
+	cleanup(h.t, h.gw.Drain)
 }
 
 // These are the requests of an older Go client whose other nodes are silent.

@@ -87,12 +87,21 @@ func serveAt(t testing.TB, port net.Listener, folder *secure.Folder, n *testNode
 		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(folder.CA()))
 	}
 	h := &harness{t, n, gw, srv, &http.Client{Transport: transport}}
-	t.Cleanup(func() {
+	cleanup(t, func() {
 		gw.Drain()
 		h.http.CloseIdleConnections()
 		srv.Close()
 	})
 	return h
+}
+
+// cleanup is t.Cleanup, but it forgets f after the call. The testing package keeps the cleanups of parallel tests until the
+// last test ends. They would keep hundreds of closed nodes in memory.
+func cleanup(t testing.TB, f func()) {
+	t.Cleanup(func() {
+		f()
+		f = nil
+	})
 }
 
 // resourceOf returns a resource of a gateway, for tests that need its internal state or change its limits.
@@ -218,7 +227,7 @@ func (h *harness) open(path string, headers ...string) *stream {
 		h.t.Fatal(err)
 	}
 	s := &stream{h.t, resp, bufio.NewReaderSize(resp.Body, 64<<10), cancel}
-	h.t.Cleanup(s.close)
+	cleanup(h.t, s.close)
 	return s
 }
 

@@ -38,7 +38,7 @@ func (h *harness) stall(path, accept string) net.Conn {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.t.Cleanup(func() { conn.Close() })
+	cleanup(h.t, func() { conn.Close() })
 	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\nAccept: %s\r\n\r\n", path, accept)
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err == nil {

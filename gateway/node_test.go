@@ -58,7 +58,7 @@ func openMachine(t testing.TB) *fsm.Machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
+	cleanup(t, func() {
 		if err := m.Close(); err != nil {
 			t.Error(err)
 		}

@@ -66,7 +66,7 @@ func (t *replayTest) tail() int { return int(t.node.run("r").Tail) }
 func (t *replayTest) open(body io.Reader, headers ...string) *http.Response {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), await.Limit)
-	t.Cleanup(cancel)
+	cleanup(t, cancel)
 	req, err := http.NewRequestWithContext(ctx, "POST", t.h.srv.URL+"/v1/runs/r/replay", body)
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func (t *replayTest) open(body io.Reader, headers ...string) *http.Response {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { resp.Body.Close() })
+	cleanup(t, func() { resp.Body.Close() })
 	return resp
 }
 

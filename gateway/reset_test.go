@@ -31,7 +31,7 @@ func TestLateLargeWriteResetsItsConnection(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(func() { reader.Close() })
+			cleanup(t, func() { reader.Close() })
 			c, err := accept()
 			if err != nil {
 				t.Fatal(err)

@@ -35,7 +35,7 @@ func (h *harness) stuck(path string) net.Conn {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.t.Cleanup(func() { conn.Close() })
+	cleanup(h.t, func() { conn.Close() })
 	if err := conn.(*net.TCPConn).SetReadBuffer(4 << 10); err != nil {
 		h.t.Fatal(err)
 	}

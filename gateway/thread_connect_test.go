@@ -26,7 +26,7 @@ func (h *harness) connect(thread, body string) *stream {
 		h.t.Fatal(err)
 	}
 	s := &stream{h.t, resp, bufio.NewReaderSize(resp.Body, 64<<10), cancel}
-	h.t.Cleanup(s.close)
+	cleanup(h.t, s.close)
 	return s
 }
 
