@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 var (
@@ -30,6 +31,7 @@ type archiveLaw struct {
 // TestArchiveChangesNoAnswer: whatever is archived, dropped, rewritten or restored, all commands and all reads have the
 // same results as without an archive, and the nodes have the same state.
 func TestArchiveChangesNoAnswer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		packs := newPacksInMemory()

@@ -16,10 +16,12 @@ import (
 	"github.com/runlog/runlog/fsm/badgerdb"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/frames"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // A machine that gets all entries uncompressed has the same results and state. No rule keeps the memory of a decompressed event.
 func TestCompressionChangesNothing(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		m := l.follower("")

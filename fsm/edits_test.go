@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestEditsAreChanges(t *testing.T) {
@@ -45,6 +46,7 @@ func TestEditsAreChanges(t *testing.T) {
 
 // No command can forget its change: each run that an entry creates, ends, patches or removes is named by one.
 func TestChangesNameWhatHasChanged(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		ctx, rows, next, level := context.Background(), map[event.RunID]string{}, event.Offset(0), event.Level(0)

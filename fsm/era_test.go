@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/internal/read"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // refoundAt applies the entries with which a restored cluster begins.
@@ -47,6 +48,7 @@ func TestRestoreUsesNoOffsetAgain(t *testing.T) {
 // A reader of a thread has a cursor from a cluster that is lost. In the restored cluster, it gets an error or all new runs. A
 // cursor from before the backup always works.
 func TestCursorSkipsNoRunAfterRestore(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	ctx := context.Background()
 	rapid.Check(t, func(t *rapid.T) {
@@ -118,6 +120,7 @@ func TestStepRecordsAfterAPurgeAndARestore(t *testing.T) {
 
 // Each cluster is restored from a backup of any earlier one. Its epochs and wakes are above all that were ever given out.
 func TestRestoreGivesNoNumberTwice(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const day = 24 * 60 * 60 * 1000
 	setUp := []event.Command{

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // The state depends only on the log. These laws give a follower the log of a leader, with commands of all kinds. The follower
@@ -53,6 +54,7 @@ func TestStateIsTheSameWheneverFlushed(t *testing.T) {
 
 // After a crash, Raft gives the follower the whole log again. Raft's own entries are part of it.
 func TestReplayAfterCrash(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dirs := tempDirs(t)
 	checkLogs(t, func(t *rapid.T, l *leader) {
@@ -84,6 +86,7 @@ func TestReplayAfterCrash(t *testing.T) {
 
 // The follower misses some entries, and gets a snapshot in their place.
 func TestSnapshotAnywhere(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		m := l.follower("")
@@ -118,6 +121,7 @@ func drawIndexes(t *rapid.T, entries uint64, label string) (indexes []uint64) {
 
 // The follower writes its flushes a few keys at a time, and always clears its cache.
 func TestHalfAFlushIsNotSeen(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		m := l.follower("")

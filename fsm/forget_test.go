@@ -12,6 +12,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 const forgetHours = 25
@@ -66,6 +67,7 @@ func (s *scheduler) keysByKind() map[string]int {
 }
 
 func TestTenPeriodsLeaveNoMoreKeysThanTwo(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	s := newForgetter(t, dir)
 	s.must(forgetting(new(int64(3_600_000))))

@@ -168,6 +168,7 @@ func TestMergeInOneCall(t *testing.T) {
 
 // Something happens after each step of a merge. The last run has more old segments than one step removes.
 func TestMergeIsInterrupted(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	requireMerged := func(t *testing.T, m *machine, want []string) {
 		m.requireRun(t, "r", want)

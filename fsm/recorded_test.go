@@ -15,7 +15,6 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/runlog/runlog/event"
-	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // recordedEntry is a line of a recording: an entry, and what a release has made of it. A new log begins at the index 1.
@@ -28,7 +27,6 @@ type recordedEntry struct {
 // TestRecordedLogs replays logs that releases have applied. A node replays such entries after an upgrade, and it stops if its hash
 // differs from that of the older nodes. So if this test fails, do not record again: the changed rule needs a new level.
 func TestRecordedLogs(t *testing.T) {
-	tier.Large(t)
 	t.Parallel()
 	files, err := filepath.Glob("testdata/recorded/*.ndjson.zst")
 	if err != nil || len(files) == 0 {

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // keptRun is a run in the simple model of retention. A run with the status waiting has asked one question.
@@ -224,6 +225,7 @@ func (m *machine) indexAll(t tb) {
 // TestRetentionLaw: for random histories, every node keeps the same runs as a simple model. It does not matter what was
 // flushed, restored or proposed twice.
 func TestRetentionLaw(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		l := &retentionLaw{leader: open(t, ""), other: open(t, ""), now: 1_700_000_000_000}

@@ -318,6 +318,7 @@ func TestEarlierStepsNeedWrite(t *testing.T) {
 
 // Hosts that follow the node's answer pay at most once and with one key, whatever the user answers and wherever runs fail.
 func TestEarlierStepsPayOnce(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	h := start(t)
 	for _, seed := range tier.Seeds(60, 60) {

@@ -55,6 +55,7 @@ func (tr *traffic) Write(part []byte) (int, error) {
 
 // The appends of all runs of a host share a request, and so do the renewals of their leases.
 func TestManyRunsShareRequests(t *testing.T) {
+	tier.Long(t)
 	onStage(t, manyRunsShareRequests)
 }
 

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection/export"
 )
 
@@ -90,6 +91,7 @@ func promptOf(fold Fold, p Packing) (system, messages string, omitted int) {
 }
 
 func TestEveryPromptIsValid(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		weighed := rapid.Bool().Draw(t, "weighed")

@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
-
-	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestTakeoverAtAnyOffset checks the promise that runlog was built for: a takeover at any offset yields the transcript of
@@ -15,7 +13,6 @@ import (
 // The examples cover each feature and each ending. rapid draws their combinations. The nodes run in this process, in
 // virtual time.
 func TestTakeoverAtAnyOffset(t *testing.T) {
-	tier.Long(t)
 	t.Parallel()
 	for name, example := range exampleConversations() {
 		t.Run(name, func(t *testing.T) {

@@ -10,14 +10,12 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/testcluster"
-	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestClusterKeepsItsPromises runs three complete nodes with disks, in virtual time. Nodes are disconnected, die and return.
 // An acknowledged event exists once, and any other event at most once. A reader of any node gets every event once and in
 // order. At the end, all nodes must have the same state.
 func TestClusterKeepsItsPromises(t *testing.T) {
-	tier.Long(t)
 	t.Parallel()
 	for _, seed := range seeds(1, 25) {
 		schedule(t, seed, clusterSchedule)

@@ -150,6 +150,7 @@ func TestNotReadyWithoutTheLog(t *testing.T) {
 
 // A follower that has stored little of a long log says how far it is behind the leader.
 func TestLagCountsFromTheLeader(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	var slow atomic.Bool
 	inBubble(t, func(id string, c *Config) {

@@ -28,7 +28,6 @@ type history struct {
 // outcome at most once, and a rejected one never. All nodes must have the same content. A linearizable read must see
 // everything that was acknowledged before it.
 func TestNothingIsLostOrDoubled(t *testing.T) {
-	tier.Long(t)
 	t.Parallel()
 	for _, seed := range tier.Seeds(2, 30) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

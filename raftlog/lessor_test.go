@@ -579,6 +579,7 @@ func TestLocksLapse(t *testing.T) {
 
 // Many hosts die at once. All their leases end, and meanwhile no time of the leader is a gap.
 func TestFleetDies(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		const n = 1000

@@ -47,7 +47,7 @@ lint_go() { # folder
 
 # test_go passes for a package that has only tests of the second tier.
 test_go() { # folder
-  [ -z "$(go list -C "$1" -e -f '{{if or .TestGoFiles .XTestGoFiles}}yes{{end}}')" ] || go test -C "$1" -short -vet=off .
+  [ -z "$(go list -C "$1" -e -f '{{if or .TestGoFiles .XTestGoFiles}}yes{{end}}')" ] || go test -C "$1" -vet=off .
 }
 
 lint_suite() { # a suite of conformance/run
@@ -138,7 +138,7 @@ plan_declarations() { # file
 
 plan_file() {
   case $1 in
-  go.mod | go.sum) plan go test -short ./... ;;
+  go.mod | go.sum) plan make test ;;
   */testdata/* | *.go)
     plan_go "${1/\/testdata\/*//testdata}"
     check_go_tests "$1"

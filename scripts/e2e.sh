@@ -5,7 +5,7 @@
 #   scripts/e2e.sh go python        some parts
 #
 #   go           the Go tests in files with the build tag e2e: real processes, faults, scripts of the command line,
-#                earlier versions. PACKAGES="./cmd/runlog" selects packages
+#                earlier versions. Also the long tests of other files. PACKAGES="./cmd/runlog" selects packages
 #   mutations    switches off one mechanism at a time, and checks that a test fails
 #   conformance  published clients, real agents, a browser and S3 servers. SUITES="js steps" selects suites of conformance/run
 #   python       the Python package

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
@@ -37,6 +38,7 @@ func (c *cluster) idle() {
 }
 
 func TestLastWrite(t *testing.T) {
+	tier.Long(t)
 	withCluster(t, func(t *testing.T, c *cluster) {
 		c.start()
 		began := c.state.LogTime()
@@ -102,6 +104,7 @@ func TestDamagedOriginIsIgnored(t *testing.T) {
 
 // A copy that nobody has used has only the writes of its origin, however late it was started.
 func TestLastWriteOfACopy(t *testing.T) {
+	tier.Long(t)
 	for name, used := range map[string]bool{"unused": false, "used before its first base": true} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, func(t *testing.T, c *cluster) {

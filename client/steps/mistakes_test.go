@@ -14,6 +14,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // warningsOf lets one host answer two runs of a thread, and returns its log.
@@ -82,6 +83,7 @@ func TestAHostWarnsOnceOfAMistake(t *testing.T) {
 }
 
 func TestAnAgentGetsTheMetadataOfItsRun(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		host := s.serve(steps.Host{Agent: "a", Config: steps.Config{Result: true}}, func(ctx context.Context, run event.Run) error {
 			if run.CallerRunID != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // payInOutage serves a run whose payment returns while all nodes are down. It returns long after lease and window.
@@ -43,6 +44,7 @@ func (s *stage) payInOutage(h steps.Host) (host server, effects *atomic.Int64) {
 }
 
 func TestAHostKeepsAResultThroughALongOutage(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		host, effects := s.payInOutage(steps.Host{})
 		defer s.close(host)
@@ -58,6 +60,7 @@ func TestAHostKeepsAResultThroughALongOutage(t *testing.T) {
 }
 
 func TestADrainEndsDuringALongOutage(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		drain := make(chan struct{})
 		host, _ := s.payInOutage(steps.Host{Config: steps.Config{Drain: drain, DrainWithin: time.Second}})

@@ -13,7 +13,6 @@ import (
 	"github.com/runlog/runlog/cmd/runlog/internal/supervise"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
-	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestHandleSurvivesRestarts is the first tier's test with real processes: this test binary is each of three nodes.
@@ -21,7 +20,6 @@ import (
 // nodes. Calls during a restart return their result or a named error. All written events can be read on every
 // node, once and in order.
 func TestHandleSurvivesRestarts(t *testing.T) {
-	tier.Long(t)
 	t.Parallel()
 	group, err := supervise.Local{Program: "runlog"}.Start() // TestMain has put it on the PATH
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/event/alignment"
 	"github.com/runlog/runlog/internal/test/agentrun"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // longRun is a run of any length that is never stored: a text of n deltas and n steps.
@@ -38,6 +39,7 @@ func (l longRun) raw(at, chars int) []byte {
 // TestMemoryIsBounded: the alignment's memory does not grow with the run. This is tested for an exact replay, and for
 // one that is always half a delta behind.
 func TestMemoryIsBounded(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	l := longRun{n: 50_000}
 	for _, behind := range []int{0, 5} {
@@ -65,6 +67,7 @@ func TestMemoryIsBounded(t *testing.T) {
 
 // TestTooFarAhead: if the log does not contain a replayed event, the replay is refused before memory runs out.
 func TestTooFarAhead(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	a := alignment.NewAligner(longRun{n: 1_000_000}, "r", "t")
 	for _, raw := range []string{`{"type":"RUN_STARTED"}`, `{"type":"TEXT_MESSAGE_START","messageId":"m"}`} {

@@ -209,6 +209,7 @@ func lines(run []event.Event, cut int) string {
 
 // TestAlignmentOfCorpus: the same for the runs of the corpus, at a sample of their cuts. make soak tries all cuts.
 func TestAlignmentOfCorpus(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, run := range agentrun.Corpus(t) {
 		t.Run(name, func(t *testing.T) {

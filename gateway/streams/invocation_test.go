@@ -15,6 +15,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // platform is a leader with subscriptions to ready runs, and their receiver. It answers only when a test says so.
@@ -115,6 +116,7 @@ func TestTheClusterWaitsForAServerlessHost(t *testing.T) {
 }
 
 func TestOpenWakesHoldUpNoOthersAndHaveALimit(t *testing.T) {
+	tier.Long(t)
 	const count = maxDeliveries + 1
 	onPlatform(t, count, func(p *platform, after func(time.Duration, int64, int64)) {
 		after(time.Second, count, count)

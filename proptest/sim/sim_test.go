@@ -1,3 +1,5 @@
+//go:build e2e || race || soak
+
 package sim
 
 import (
@@ -51,7 +53,6 @@ func TestSimulationOfJobs(t *testing.T) {
 }
 
 func playAll(t *testing.T, seeds []uint64, settingOf func(uint64) setting, wanted []situation) {
-	tier.Long(t)
 	seen := tally{wanted: wanted}
 	t.Cleanup(func() { t.Log(&seen) })
 	for _, seed := range seeds {
@@ -114,7 +115,7 @@ func report(t *testing.T, h *history) {
 	} else if h.overlaps {
 		test = "SimulationOfOverlaps"
 	}
-	fmt.Fprintf(&text, "    go test ./proptest/sim -run '%s$' -first %d -seeds 1 -count 20 -failfast", test, h.seed)
+	fmt.Fprintf(&text, "    go test -tags e2e ./proptest/sim -run '%s$' -first %d -seeds 1 -count 20 -failfast", test, h.seed)
 	for _, f := range without {
 		fmt.Fprint(&text, " -without ", f)
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestAllSituationsOccur plays seeds until each situation has occurred. It begins behind the seeds of the first tier.
+// TestAllSituationsOccur plays seeds until each situation has occurred. It begins behind the seeds of TestSimulation.
 func TestAllSituationsOccur(t *testing.T) { playUntilAllOccur(t, 100, newSetting, situations()) }
 
 func TestAllSituationsOfJobsOccur(t *testing.T) {

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/projection"
 )
 
 func TestLargeTranscriptsDisplaceOnlyEachOther(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	kept := newThreadTranscripts(70 << 20)
 	chunk := event.Record{Raw: []byte(`{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"` + strings.Repeat("x", 1<<20) + `"}`)}

@@ -1,3 +1,5 @@
+//go:build e2e || race || soak
+
 package search
 
 // UntilCursor is for a test that needs a machine, which imports this package.

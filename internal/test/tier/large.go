@@ -1,9 +1,12 @@
 package tier
 
-import "testing"
+import (
+	"flag"
+	"testing"
+)
 
-// Large marks a test of the first tier whose sizes cost the race detector many seconds. The detector runs it only together with
-// the second tier, as in make race. It is also [Long].
+// Large marks a [Long] test whose sizes cost the race detector many seconds. The detector runs it only with the tag e2e,
+// as in make race.
 func Large(t testing.TB) {
 	t.Helper()
 	Long(t)
@@ -12,10 +15,11 @@ func Large(t testing.TB) {
 	}
 }
 
-// Long marks a simulation, or a test whose cluster works for a second or more. go test -short leaves it out.
+// Long puts a test into the second tier because of its time. It also runs if the flag -run selects it, and with the race
+// detector. The call must be the first line of the test, where scripts/tagged-tests.sh finds it.
 func Long(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("too long for -short")
+	if onlyFirst && flag.Lookup("test.run").Value.String() == "" {
+		t.Skip("a long test: select it with -run, or add -tags e2e")
 	}
 }

@@ -1,0 +1,5 @@
+//go:build e2e || race || soak
+
+package tier
+
+const onlyFirst = false
