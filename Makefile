@@ -1,5 +1,15 @@
 .DEFAULT_GOAL := help
-.PHONY: help build check test e2e soak fresh race fuzz faults bench bench-compare bench-peers bench-steps bench-python bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks frameworks-js frameworks-python prerelease release notices ci
+.PHONY: help build quickstart flags check test e2e soak fresh race fuzz faults bench bench-compare bench-peers bench-steps bench-python bench-archive bench-search lint cover cluster conformance steps lives chats traces llama agents frameworks frameworks-js frameworks-python prerelease release notices ci
+
+# The README's two commands have the same flags, so the second one uses all that the first one has compiled. With an empty
+# cache, they spend most of their time in the compiler. So they leave out Gin's MessagePack codec, which runlog does not use,
+# and the data for debuggers. They also leave out inlining, except in the libraries in which a node spends its time.
+INLINED = std $(patsubst %,github.com/%/...,dgraph-io gin-gonic hashicorp klauspost tidwall)
+# A test of this package counts allocations that inlining removes.
+INLINED += github.com/runlog/runlog/gateway/internal/names
+QUICK = -tags=nomsgpack '-gcflags=all=-dwarf=false -l' $(INLINED:%=-gcflags=%=-dwarf=false)
+# The compiler is faster if it collects garbage only when it must.
+TOOLS = -toolexec 'env GOGC=off GOMEMLIMIT=1GiB'
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 19
@@ -7,13 +17,19 @@ help: ## list the targets
 build: ## build bin/runlog
 	go build -tags nomsgpack -o bin/runlog ./cmd/runlog
 
+quickstart: ## start three nodes, stream a recorded run, kill the leader, and check every byte
+	go run $(QUICK) $(TOOLS) ./cmd/runlog quickstart
+
+flags: # for .ci/run
+	@echo "$(QUICK)"
+
 check: ## linters and short tests for what has changed (BASE=main)
 	@scripts/check.sh $(BASE)
 
 test: ## the first tier: the quick tests
-	go test ./...
+	GOGC=400 go test $(QUICK) $(TOOLS) -vet=off ./...
 
-e2e: ## the second tier: real processes, faults, earlier versions, published clients (PARTS="go mutations conformance python")
+e2e: ## the second tier: long tests, real processes, faults, earlier versions, published clients (PARTS="go mutations conformance python")
 	./scripts/e2e.sh $(PARTS)
 
 soak: build ## the third tier: the Go tests of both tiers with fresh seeds and long loads (PACKAGES=./proptest/...)
@@ -61,12 +77,12 @@ lint: ## vet, staticcheck, gofmt
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }
 
 cover: ## test coverage by package. For the packages in fsm, the tests of all of them count
-	go test -cover $$(go list ./... | grep -Ev '/fsm(/|$$)')
+	go test -run . -cover $$(go list ./... | grep -Ev '/fsm(/|$$)')
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
-		go test -coverpkg ./fsm/... ./fsm/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
+		go test -run . -coverpkg ./fsm/... ./fsm/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
 
-cluster: build ## three nodes on this machine, until Ctrl-C
-	bin/runlog dev
+cluster: ## three nodes on this machine, until Ctrl-C
+	go run $(QUICK) $(TOOLS) ./cmd/runlog dev
 
 conformance: ## test runlog with published clients, suites and agents (needs Node and micromamba)
 	./conformance/run

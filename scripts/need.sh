@@ -31,7 +31,7 @@ has() {
 # packages prints Debian's packages for a program, or nothing.
 packages() {
 	case $1 in
-	chromium | curl | git | npm | python3) echo "$1" ;;
+	chromium | curl | git | make | npm | python3) echo "$1" ;;
 	gcc) echo gcc libc6-dev ;;
 	ip) echo iproute2 ;;
 	jdk) echo default-jdk-headless ;;
