@@ -10,6 +10,8 @@ INLINED += github.com/runlog/runlog/gateway/internal/names
 QUICK = -tags=nomsgpack '-gcflags=all=-dwarf=false -l' $(INLINED:%=-gcflags=%=-dwarf=false)
 # The compiler is faster if it collects garbage only when it must.
 TOOLS = -toolexec 'env GOGC=off GOMEMLIMIT=1GiB'
+# On two cores, a third process uses the time in which another one waits.
+TOOLS += $(if $(filter 2,$(shell getconf _NPROCESSORS_ONLN)),-p 3)
 
 help: ## list the targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 19

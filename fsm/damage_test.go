@@ -17,11 +17,13 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestDamageIsNotAnAnswer removes or changes one stored value of each kind, and reads the run in every way. No answer
 // can have missing data, and the owner must be notified.
 func TestDamageIsNotAnAnswer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	flip := func(txn *badger.Txn, key []byte) error {
 		item, err := txn.Get(key)

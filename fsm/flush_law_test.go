@@ -39,6 +39,7 @@ func (m *machine) requireStateOf(t tb, l *leader) {
 }
 
 func TestStateIsTheSameWheneverFlushed(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	checkLogs(t, func(t *rapid.T, l *leader) {
 		m := l.follower("")

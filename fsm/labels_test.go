@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // loseLabels makes the store look like that of an older version, and then begins to build the index in small steps.
@@ -51,6 +52,7 @@ func pages[T any](t *rapid.T, read func(cursor string) ([]T, string, error)) (al
 
 // Filters give the same as a check of all runs and threads, whatever the index of labels has. It keeps nothing of deleted runs.
 func TestFiltersAgreeWithAScan(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := openCurrent(t)

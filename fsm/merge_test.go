@@ -257,6 +257,7 @@ func filesOf(t *testing.T, dir string) map[string][]byte {
 
 // The power fails during each step of a merge, when the disk has only the beginning of the step's transaction.
 func TestPowerCutDuringMerge(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	defer m.close(t)

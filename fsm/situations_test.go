@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // situation is a sequence of commands that drawn logs hardly ever have. All but the last one are accepted.
@@ -410,6 +411,7 @@ func (s *situation) log(level event.Level) []*raft.Log {
 }
 
 func TestRareSituations(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, s := range situations(t) {
 		for level, want := range s.outcomes() {

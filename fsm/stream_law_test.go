@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 var streamNames = []event.StreamName{"s1", "s2", "s3", "s4"}
@@ -222,6 +223,7 @@ func (m *model) append(c *event.AppendStream) (duplicate bool, err error) {
 // TestStreamsKeepToTheProtocol: for any operations on a few streams, in any order and with any flushes, the machine
 // gives the same answers and has the same messages as the model. This also holds for a restored copy.
 func TestStreamsKeepToTheProtocol(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := open(t, "")

@@ -92,6 +92,7 @@ func (h *harness) receivers(run event.RunID, open ...func(path string) *stream) 
 // Readers that wait get every event in their form, and the regular end. They get small events together and a large one
 // by themselves.
 func TestDeliver(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	plainAndTLS(t, testDeliver)
 }

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // stage is a Lessor, and a state machine that agrees with all its picks and verdicts.
@@ -210,6 +211,7 @@ func TestStartTimes(t *testing.T) {
 // One host restarts again and again, and new runs come all the time. A healthy run finishes only on a host without the
 // poison run.
 func TestDeathsCountOnlyAgainstThePoisonRun(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		s, count := newStage(), rapid.IntRange(2, 300).Draw(t, "runs")

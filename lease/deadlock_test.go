@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func (s *stage) setPlace(id event.RunID, place event.Place) {
@@ -118,6 +119,7 @@ func (c *callers) killHost(id event.RunID) {
 
 // The agents call each other in any way, with any limits. Meanwhile hosts die, and an operator changes the concurrency.
 func TestCallsNeverWaitForEverForAPlace(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		c := &callers{newStage(), t, map[event.RunID]bool{}, map[event.RunID][]event.RunID{}}

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/internal/test/corpus"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // arranged returns the transcript as it is after a snapshot of it: each result directly after its call. A client that
@@ -60,6 +61,7 @@ func checkPrelude(t fataler, run []event.Record, cut int) {
 }
 
 func TestPreludeAnywhereInTheCorpus(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, r := range corpus.OfAgents(t) {
 		run := records(r.Events)

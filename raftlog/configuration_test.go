@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // A change of the membership that is based on an older configuration is rejected. This applies to configurations in
 // the log, and to one that a restarted node has from its snapshot.
 func TestChangeOfAnOlderConfiguration(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBubble(t, func(_ string, c *Config) { c.SnapshotBytes, c.TrailingBytes = 80<<10, 1 }, func(t *testing.T, c *cluster) {
 		for round := range 3 {

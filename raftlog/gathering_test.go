@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // syncTime is how long a write takes in these tests, in virtual time.
@@ -100,6 +101,7 @@ func TestSingleWriterNeverWaits(t *testing.T) {
 
 // Commands that do not depend on answers gain nothing from a wait, at any rate.
 func TestIndependentWritersRarelyWait(t *testing.T) {
+	tier.Long(t)
 	const groups = 4000
 	for _, perSync := range []float64{0.1, 0.5, 1, 2, 5, 30} {
 		random := rand.New(rand.NewPCG(1, 2))

@@ -236,6 +236,7 @@ func TestLostHostsRunEnds(t *testing.T) {
 
 // A renewed run does not end because of a new leader, planned or after a crash.
 func TestLeaderChangesEndNoRenewedRun(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 0)
@@ -293,6 +294,7 @@ func TestRestartOfAllNodesGivesAFullTerm(t *testing.T) {
 
 // A slow disk, a late loop or rejected proposals do not prove that a host is dead.
 func TestStallsEndNoRun(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, stall := range map[string]func(l *leasing){
 		"the leader's disk hangs": func(l *leasing) {

@@ -64,6 +64,7 @@ func TestWrongClocksOfLeadersChangeNothing(t *testing.T) {
 }
 
 func TestLogStaysAheadWhenClocksAreCorrected(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	clocks := newWrongClocks(time.Hour, time.Hour, time.Hour)
 	inBubble(t, clocks.adjust, func(t *testing.T, c *cluster) {

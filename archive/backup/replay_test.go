@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // verifies requires that Verify finds no problem, and restores the present state.
@@ -59,6 +60,7 @@ func (c *cluster) twoBases() []logName {
 }
 
 func TestDamagedLog(t *testing.T) {
+	tier.Long(t)
 	for name, harm := range map[string]func(c *cluster, key, other string){
 		"missing": func(c *cluster, key, _ string) { must(c.t, c.bucket.Delete(c.t.Context(), key)) },
 		"changed": func(c *cluster, key, _ string) { c.flip(key) },

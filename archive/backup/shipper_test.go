@@ -211,6 +211,7 @@ func TestCopiedDisks(t *testing.T) {
 
 // TestStatusIsTrue makes random steps with a flaky bucket. After each step, the bucket must have what the status says.
 func TestStatusIsTrue(t *testing.T) {
+	tier.Long(t)
 	for _, seed := range tier.Seeds(4, 4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			withCluster(t, func(t *testing.T, c *cluster) {

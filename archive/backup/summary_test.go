@@ -61,6 +61,7 @@ func TestLastWrite(t *testing.T) {
 
 // After an outage of the bucket, a base has writes that no log object has.
 func TestLastWriteIsOnlyInABase(t *testing.T) {
+	tier.Long(t)
 	withCluster(t, func(t *testing.T, c *cluster) {
 		c.start()
 		c.work(1)

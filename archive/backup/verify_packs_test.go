@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/archive/tables"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/faultybucket"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // pack moves a run to a new pack, as the leader does, and returns the pack's key.
@@ -93,6 +94,7 @@ func (c *cluster) nextRun() event.SID {
 }
 
 func TestMissingTableFile(t *testing.T) {
+	tier.Long(t)
 	withCluster(t, func(t *testing.T, c *cluster) {
 		first := c.endedRun("text")
 		older, newest := c.pack(first), c.pack(c.nextRun())

@@ -12,6 +12,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestStoredForm(t *testing.T) {
@@ -73,6 +74,7 @@ func TestOneAppendForEachQuickStep(t *testing.T) {
 }
 
 func TestWhatCannotBeStoredFailsTheStep(t *testing.T) {
+	tier.Long(t)
 	emit := func(raw string, n int) func(*steps.Step) any {
 		return func(s *steps.Step) any {
 			for range n {

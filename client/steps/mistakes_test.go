@@ -30,6 +30,7 @@ func (s *stage) warningsOf(thread event.ThreadID, agent steps.Agent) string {
 }
 
 func TestAHostWarnsOnceOfAMistake(t *testing.T) {
+	tier.Long(t)
 	together := func(names ...string) steps.Agent {
 		return func(ctx context.Context, _ event.Run) error {
 			var all sync.WaitGroup

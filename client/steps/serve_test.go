@@ -17,6 +17,7 @@ import (
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // create creates a run for a host. Its id is also its message.
@@ -291,6 +292,7 @@ func TestStopDuringAClaimReleasesItsRuns(t *testing.T) {
 
 // The answers are lost for longer than one call retries.
 func TestLostAnswersOfAClaimCostNoTakeover(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.create("r", client.NewRun{})
 		until := time.Now().Add(20 * time.Second)

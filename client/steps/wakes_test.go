@@ -53,6 +53,7 @@ func TestCallerStaysAfterALargeReplay(t *testing.T) {
 }
 
 func TestHostWarnsOnceOfASlowReplay(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.create("slow", client.NewRun{})
 		s.create("quick", client.NewRun{})

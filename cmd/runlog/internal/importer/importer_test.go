@@ -1,3 +1,5 @@
+//go:build e2e || race || soak
+
 package importer
 
 import (
@@ -41,13 +43,6 @@ func staged(t *testing.T, test func(*stage)) {
 		s.cl = must(client.New(client.Config{Servers: cluster.URLs(), HTTPClient: &http.Client{Transport: s}, RetryFor: time.Second}))
 		test(s)
 	})
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 func (s *stage) RoundTrip(r *http.Request) (*http.Response, error) {

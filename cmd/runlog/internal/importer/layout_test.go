@@ -156,3 +156,10 @@ func TestFileOfAnotherProgram(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
