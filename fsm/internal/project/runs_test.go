@@ -1,3 +1,5 @@
+//go:build e2e || race || soak
+
 package project_test
 
 import (
