@@ -8,8 +8,8 @@ INLINED = std $(patsubst %,github.com/%/...,dgraph-io gin-gonic hashicorp klausp
 # A test of this package counts allocations that inlining removes.
 INLINED += github.com/runlog/runlog/gateway/internal/names
 QUICK = -tags=nomsgpack '-gcflags=all=-dwarf=false -l' $(INLINED:%=-gcflags=%=-dwarf=false)
-# The compiler is faster if it collects garbage less often.
-TOOLS = -toolexec 'env GOGC=400 GOMEMLIMIT=1GiB'
+# The compiler is faster if it collects garbage only when it must.
+TOOLS = -toolexec 'env GOGC=off GOMEMLIMIT=1GiB'
 # On two cores, a third process uses the time in which another one waits.
 TOOLS += $(if $(filter 2,$(shell getconf _NPROCESSORS_ONLN)),-p 3)
 
