@@ -79,9 +79,9 @@ lint: ## vet, staticcheck, gofmt
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }
 
 cover: ## test coverage by package. For the packages in fsm, the tests of all of them count
-	go test -run . -cover $$(go list ./... | grep -Ev '/fsm(/|$$)')
+	go test -tags check -run . -cover $$(go list ./... | grep -Ev '/fsm(/|$$)')
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
-		go test -run . -coverpkg ./fsm/... ./fsm/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
+		go test -tags check -run . -coverpkg ./fsm/... ./fsm/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
 
 cluster: ## three nodes on this machine, until Ctrl-C
 	go run $(QUICK) $(TOOLS) ./cmd/runlog dev

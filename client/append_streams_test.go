@@ -15,6 +15,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // numberedLog is a server that remembers the appends of producers, so that it recognises duplicates. It takes single
@@ -177,6 +178,7 @@ func TestAppendsLeaveAStreamAfterAFailure(t *testing.T) {
 // A server that cannot read a line's id answers with the line's number. This rejects only that append. The others of the
 // stream, which have no producer, are not repeated.
 func TestStreamedLineWithoutID(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	l := &numberedLog{}
 	var opened, rejected atomic.Int64

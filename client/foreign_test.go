@@ -14,6 +14,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // page is an answer of a proxy.
@@ -138,6 +139,7 @@ func TestTheLimitOfAProxy(t *testing.T) {
 }
 
 func TestAFirewallBlocksAWrite(t *testing.T) {
+	tier.Long(t)
 	inBubble(t, func(t *testing.T, b *bubble) {
 		const outage = 90 * time.Second
 		began := time.Now()

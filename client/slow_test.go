@@ -11,6 +11,7 @@ import (
 
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // slowLink is a server behind a connection that carries one MiB per second.
@@ -51,6 +52,7 @@ func (b *slowBody) Read(p []byte) (int, error) {
 // TestLargeEventOnSlowLink: the largest event can be sent and read, although this takes longer than the usual
 // limit of a call.
 func TestLargeEventOnSlowLink(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		large := `{"type":"CUSTOM","name":"photo","value":"` + strings.Repeat("x", event.MaxEventBytes-100) + `"}`

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestSettingsAndJobsAreStored(t *testing.T) {
@@ -38,6 +39,7 @@ func TestSettingsAndJobsAreStored(t *testing.T) {
 
 // At the limit, an operator can still change settings, make room, and pause all agents.
 func TestAgentsWithSettingsAreLimited(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m := open(t, "")
 	defer m.close(t)
@@ -73,6 +75,7 @@ func deadlockOfALimit(t tb) []event.Command {
 }
 
 func TestConcurrencyFollowsTheStoredLevel(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for level, want := range map[event.Level]event.WaitReason{event.LevelLifetimes - 1: event.WaitLimit, event.LevelLifetimes: event.WaitHost} {
 		everywhere(t, func(m *machine) {

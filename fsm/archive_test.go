@@ -247,6 +247,7 @@ func TestPacksOfOtherLeadersAreRefused(t *testing.T) {
 }
 
 func TestCopiesAreDroppedAfterTheirTimeAndACheck(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m, packs := archiving(t)
 	m.do(t, event.SetArchive{KeepLocalMs: ptr(int64(5000))})
@@ -465,6 +466,7 @@ func whileReadWaits(packs *packsInMemory, read func() error, meanwhile func()) e
 }
 
 func TestChangesWhileAReadWaits(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	// The thread has the archived runs a and b, then the run c, which is only in Badger. The fork of a has own messages.
 	setUp := func(t *testing.T) (*machine, *packsInMemory, event.PackID) {

@@ -38,6 +38,7 @@ func TestCompressionChangesNothing(t *testing.T) {
 
 // Compressed and other events follow each other in any order. They are read from memory, segments, a snapshot and the archive.
 func TestCompressedEventsKeepTheirBytes(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m, _ := archiving(t)
 	want := []string{started}

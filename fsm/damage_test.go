@@ -162,6 +162,7 @@ func TestHungFlushStopsTheMachine(t *testing.T) {
 // TestFailureIsToldWhoeverWaits: a reader can hold the state's lock while it waits for the hanging disk. The owner must
 // still be notified.
 func TestFailureIsToldWhoeverWaits(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	fatal := make(chan error, 1)
 	m, err := Open(Config{InMemory: true, FlushInterval: time.Hour, Fatal: func(err error) { fatal <- err }})

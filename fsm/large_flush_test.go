@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/fsm/stored"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // converse writes a thread of n runs, and one run in another thread.
@@ -30,6 +31,7 @@ func (m *machine) converse(t tb, n int) {
 // TestVerifyAmidLargeFlush: the check of a stopped node's state first finishes a flush that was interrupted when the
 // node was killed.
 func TestVerifyAmidLargeFlush(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m := open(t, t.TempDir())
 	m.converse(t, 20)

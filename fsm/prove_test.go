@@ -14,11 +14,13 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestSoundStateIsProvedBesideEverything checks the state again and again while runs and streams are created, written,
 // ended, merged, forked and deleted. A scrub that wrongly reports damage would stop a node.
 func TestSoundStateIsProvedBesideEverything(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	m, err := Open(Config{Dir: t.TempDir(), FlushInterval: time.Millisecond, FlushTimeout: await.Limit, Fatal: func(err error) { t.Error(err) }})
 	if err != nil {
@@ -66,6 +68,7 @@ func TestSoundStateIsProvedBesideEverything(t *testing.T) {
 
 // TestScrubEndsWithItsState: a restore or a close does not wait until a running scrub has finished.
 func TestScrubEndsWithItsState(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	synctest.Test(t, scrubEndsWithItsState) // the scrub is slow only in virtual time, so it cannot finish before the close
 }

@@ -9,10 +9,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // TestListings: for every filter, the pages contain the same runs as a check of all runs.
 func TestListings(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := openCurrent(t)

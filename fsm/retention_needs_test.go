@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // commandsOf builds the commands of a thread, by the name of each step.
@@ -75,6 +76,7 @@ func (m *machine) left(t *testing.T) (ids []string) {
 }
 
 func TestRetentionKeepsWhatIsNeeded(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	tooOld := event.SetRetention{Retention: event.Retention{MaxAgeMs: ptr(int64(60_000))}}
 	forever := event.PatchRun{Run: "caller", Retain: &event.RetainPatch{Ms: ptr(event.RetainForever)}}

@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // Each host writes the same events, and then dies.
 func TestProgressClearsSuspicion(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const (
 		begin       = `{"type":"RAW","source":"runlog.record","event":{"begin":"a"}}`

@@ -243,6 +243,7 @@ func TestEarlierSteps(t *testing.T) {
 
 // What happens in the thread after a run has started does not change what its hosts get.
 func TestEarlierStepsAreTheSameForEveryHost(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	h := start(t)
 	for i, c := range earlierCases {

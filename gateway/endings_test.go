@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 const (
@@ -373,6 +374,7 @@ const defers = `{"calls":[{"key":"clean","agent":"clean","timeoutMs":60000,"inpu
 		{"key":"refund","agent":"refund","defer":{"on":["cancelled"]}}]}`
 
 func TestDeferredChildrenFollowEachEnd(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for status, end := range map[string]func(*harness){
 		"completed": func(h *harness) { h.end("a", finished()) },

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // Some generated clients send null for an absent body. This test also covers the routes that are added later.
 func TestNullIsAnEmptyBody(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	doc, root := loadOpenAPI(t), event.NewAccessKey()
 	headers := append(bearer(root.Text()), "Run-Epoch", "1", "Content-Type", "application/json", "Prefer", "handling=strict")

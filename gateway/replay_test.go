@@ -50,6 +50,7 @@ func (t *replayTest) want(a replayAnswered, matched, appended int) {
 // TestReplayEveryCut: no matter where the log stops, a replay from the first event appends the
 // rest.
 func TestReplayEveryCut(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for cut := range len(takenOver) + 1 {
 		for form, body := range map[string]string{"ndjson": whole(), "array": " [" + strings.Join(takenOver, " ,\n") + "] "} {
@@ -127,6 +128,7 @@ func TestReplayToken(t *testing.T) {
 
 // TestReplayDisturbed: appends have conflicts, unknown outcomes of both kinds, and times without a leader.
 func TestReplayDisturbed(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	n := 0
 	rt := newReplayTest(t, takenOver[:2]...)

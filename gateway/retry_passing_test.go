@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 const (
@@ -103,6 +104,7 @@ func TestPassingNeedsItsLevel(t *testing.T) {
 }
 
 func TestPassingNeedsTheChildrenOfTheRetry(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		option, record string

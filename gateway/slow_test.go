@@ -45,6 +45,7 @@ func (h *harness) stuck(path string) net.Conn {
 
 // A reader that does not read is disconnected, and can continue from its cursor.
 func TestSlowReaderIsCutOff(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	h := start(t, func(c *Config) { c.FlushTimeout = 50 * time.Millisecond })
 	h.large("r", 24)

@@ -153,6 +153,7 @@ func TestNoRouteShowsStepRecords(t *testing.T) {
 }
 
 func TestLiveTailsHideStepRecords(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")

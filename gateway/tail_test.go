@@ -21,6 +21,7 @@ import (
 // Every reader gets every event once and in order, in every form and from every start, while writers append.
 // After a reconnect it continues where it stopped.
 func TestTailsDuringAppends(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	h := start(t)
 	h.run("r")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog"
 )
 
@@ -48,6 +49,7 @@ func (h *harness) threadsAre(want ...event.ThreadID) {
 
 // The node fails after each command in turn.
 func TestRepeatedDeletionFinishesTheWork(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for commands, done := int64(0), false; !done; commands++ {
 		h := start(t)

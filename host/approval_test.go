@@ -119,6 +119,7 @@ func (a *actor) nothingPending() {
 
 // However the agent answers a stop, the turn is cancelled, and its approval cannot be given again.
 func TestStopDuringAnApprovedCommand(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		for _, says := range []string{"cancelled", "end_turn", "error"} {

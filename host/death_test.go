@@ -73,6 +73,7 @@ func TestAgentForgetsTheRequest(t *testing.T) {
 
 // With Fail, the run ends with one error, and the session can continue.
 func TestHostDiesAndFails(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		fail := func(c *setup) { c.Interrupted = host.Fail }
 		first := s.host(fail)

@@ -88,6 +88,7 @@ func (a *actor) answer(option string) {
 }
 
 func TestQuestions(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
 		a := s.actor("c1", h)
@@ -179,6 +180,7 @@ func TestRunOfAnotherClient(t *testing.T) {
 
 // A text that a proxy rejects is cut, and the prompt does not run again.
 func TestLimitOfAProxy(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		s.proxyLimit = 100_000
 		a := s.actor("c1", s.host())

@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/jsonrpc"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestCapabilities(t *testing.T) {
@@ -126,6 +127,7 @@ func TestLoginOfANewProcess(t *testing.T) {
 
 // What the agent says between prompts arrives at once, survives the host, and is no part of the next answer.
 func TestTextWithoutAPrompt(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
 		a := s.actor("c1", h)
@@ -149,6 +151,7 @@ func TestTextWithoutAPrompt(t *testing.T) {
 }
 
 func TestQuestionWithoutAPrompt(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		want(t, "the prompt", a.ask("when one ask; when two ask"), "end_turn")

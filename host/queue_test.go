@@ -9,6 +9,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // enqueue lets another client queue a message in the session.
@@ -27,6 +28,7 @@ func (a *actor) cancelRun(id event.RunID) {
 
 // There are more skipped runs than one look at the thread shows.
 func TestQueuedAndSkippedRuns(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		first := a.prompt("sleep 5000; say one")
@@ -48,6 +50,7 @@ func TestQueuedAndSkippedRuns(t *testing.T) {
 }
 
 func TestQueuedRunCancelsTheQuestion(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		a.prompt("sleep 5000; approve pay 4711")
@@ -61,6 +64,7 @@ func TestQueuedRunCancelsTheQuestion(t *testing.T) {
 }
 
 func TestRunsThatAreNotReadyForTheHost(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		at := event.Time(time.Now().Add(5 * time.Second).UnixMilli())
@@ -98,6 +102,7 @@ func TestRetryDoesNotReachTheAgent(t *testing.T) {
 
 // No change tells a host that a place is free.
 func TestRunWaitsForTheConcurrency(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		a := s.actor("c1", s.host())
 		if _, err := a.SetAgent(a.ctx, "", event.AgentPatch{Concurrency: new(1)}); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func withToken(token string) string {
@@ -54,6 +55,7 @@ func TestSecrets(t *testing.T) {
 }
 
 func TestChangedMetadataChoosesNoCommand(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		h := s.host()
 		a := s.visitor("c1", h).create(`{` + withToken("mine") + `}`)
@@ -99,6 +101,7 @@ func TestForeignRuns(t *testing.T) {
 }
 
 func TestSettingsAfterARestart(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		talkative := traits("load,talkative")
 		h := s.host(talkative)

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // behaviour is what a run does on each host. It finishes no step.
@@ -110,6 +111,7 @@ func TestSuspectsThatWaitGiveWay(t *testing.T) {
 
 // It does not matter how long the poison run lives, how long the others need, and whether it is the caller or its child.
 func TestSlowCrashesFailOnlyThePoisonRun(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	seconds := rapid.Map(rapid.IntRange(1, 100), func(n int) time.Duration { return time.Duration(n) * time.Second })
 	child := event.RunID(event.CallOf("k").Thread("caller"))

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // fairPicks returns what a claim must get. It looks at all runs for each pick, and adds its turn to served.
@@ -71,6 +72,7 @@ func (s *servings) arrive(all map[event.RunID]event.LeaseView, thread event.Thre
 }
 
 func TestClaimsGetRunsInFairOrder(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	threads := rapid.SampledFrom([]event.ThreadID{"a:1", "a:x/1", "a:x/2", "a:y", "ab:1", "b:1", "b:2", "a", "ab", "c"})
 	reaches := rapid.SampledFrom([]event.Reach{

@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // inputOfSummary returns the messages that a summary covers, if a further question follows.
@@ -27,6 +29,7 @@ func loopOf(question string, calls int, argument, fields string) []string {
 }
 
 func TestALargeTurnIsShortenedForItsSummary(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const above = 50_000
 	text := func(chars int) string { return "BEGIN" + strings.Repeat("é", chars) + "END" }

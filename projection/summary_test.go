@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func tallyOf(events ...string) *Tally {
@@ -172,6 +173,7 @@ func TestLateResultsWithReusedIDs(t *testing.T) {
 
 // A tallier does not keep all texts of a huge run that has no question.
 func TestTallierOfAHugeRun(t *testing.T) {
+	tier.Long(t)
 	tallier, text := NewTallier(), strings.Repeat("a", maxTitleSearch/8)
 	for _, format := range []string{
 		`{"type":"TEXT_MESSAGE_CHUNK","messageId":"m","delta":"%s"}`, `{"type":"TOOL_CALL_CHUNK","toolCallId":"c","toolCallName":"n","delta":"%s"}`,

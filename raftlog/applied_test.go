@@ -5,10 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/applied"
 )
 
 func TestLeaderKeepsEntriesForTheBackup(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBubble(t, func(_ string, c *Config) { shortLog(c) }, func(t *testing.T, c *cluster) {
 		u := &catchingUp{cluster: c, t: t, leader: c.nodes[c.leader()]}

@@ -180,6 +180,7 @@ func TestLagCountsFromTheLeader(t *testing.T) {
 // A former leader has more entries than the snapshot that it gets, and none of them was committed. It follows the log
 // after this one snapshot, and keeps none of its own entries.
 func TestSnapshotReplacesALongerLog(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(_ string, c *Config) {

@@ -14,11 +14,13 @@ import (
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
 	"github.com/runlog/runlog/internal/test/fabric"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // A node can close if it is elected while it still replays its log. Raft then drops the start of the term without an
 // answer. The test uses the real clock, because the part of Raft that waits for this answer waits for ever.
 func TestCloseBeforeTheTermHasStarted(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	f, dir, disk := fabric.New(), t.TempDir(), &fakeDisk{}
 	open := func(beforeApply func(event.Entry)) *Node {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // firewall blocks calls between nodes in one direction. Raft's own messages pass.
@@ -93,6 +95,7 @@ func (c *cluster) stands(t *testing.T, term uint64, ready ...string) {
 
 // One election replaces the leader, and no write of its own clients fails.
 func TestUnreachableLeaderHandsOver(t *testing.T) {
+	tier.Long(t)
 	behindFirewalls(t, func(t *testing.T, c *cluster, wall *firewall, term uint64) {
 		wall.block("n2>n1", "n3>n1")
 		var writing sync.WaitGroup
@@ -115,6 +118,7 @@ func TestUnreachableLeaderHandsOver(t *testing.T) {
 }
 
 func TestUnreachableLeaderThatCannotAskIsReplaced(t *testing.T) {
+	tier.Long(t)
 	behindFirewalls(t, func(t *testing.T, c *cluster, wall *firewall, term uint64) {
 		wall.block("n2>n1", "n3>n1", "n1>n2", "n1>n3")
 		time.Sleep(30 * time.Second)
@@ -126,6 +130,7 @@ func TestUnreachableLeaderThatCannotAskIsReplaced(t *testing.T) {
 }
 
 func TestCutOffFollowerIsNotReady(t *testing.T) {
+	tier.Long(t)
 	behindFirewalls(t, func(t *testing.T, c *cluster, wall *firewall, term uint64) {
 		wall.block("n2>n1")
 		time.Sleep(4 * time.Second)
@@ -141,6 +146,7 @@ func TestCutOffFollowerIsNotReady(t *testing.T) {
 
 // A connection that has lost data is replaced without a write.
 func TestCutOffFollowerRecovers(t *testing.T) {
+	tier.Long(t)
 	behindFirewalls(t, func(t *testing.T, c *cluster, wall *firewall, term uint64) {
 		wall.block("n2>n1")
 		time.Sleep(time.Second)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 type answered struct {
@@ -108,6 +109,7 @@ func TestDealsGoInTurn(t *testing.T) {
 }
 
 func TestDealWithoutARunKeepsTheClaimWaiting(t *testing.T) {
+	tier.Long(t)
 	withDeals(t, func(t *testing.T, l *leasing) {
 		l.must(l.asking("older", "foreign"))
 		l.create("busy", 60_000, 0)

@@ -8,10 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // If a cancel is due at once, it does not wait for the lessor's next tick, whether there are other leases or not.
 func TestCancelWithoutALiveLeaseIsPrompt(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, prepare := range map[string]func(l *leasing){
 		"lapsed": func(l *leasing) {
@@ -94,6 +96,7 @@ func TestEndThroughALeaderChangeIsCountedOnce(t *testing.T) {
 // The cluster rejects appends for a long time. Hosts that keep trying keep their runs, on every node. The runs of
 // lost hosts end.
 func TestOverloadEndsTheDeadAlone(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		lead, follower := l.lead(), l.nodes[l.follower()]
@@ -128,6 +131,7 @@ func TestOverloadEndsTheDeadAlone(t *testing.T) {
 
 // Time without leases is not a gap, whoever asks first when there is a lease.
 func TestQuietTimeIsNoGap(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		n := l.lead()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // firstEntry returns the first index in the log of node i.
@@ -36,6 +37,7 @@ func (c *cluster) writeEntries(n int) (index uint64) {
 }
 
 func TestRestartsDoNotDelayAnErasure(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const after = 30 * time.Second

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
@@ -19,6 +20,7 @@ func (n *testNode) die() { _ = n.network.Close() }
 
 // The followers elect a leader long before a timeout, in one election. The follower with the longer log wins.
 func TestDeadLeaderIsReplacedAtOnce(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, behind := range []raft.ServerID{"", "n2", "n3"} {
 		var messages filter
@@ -66,6 +68,7 @@ func (r rejecting) DialPeer(ctx context.Context, addr raft.ServerAddress) (net.C
 
 // Connections break again and again, and one follower is refused by the leader's port. The leader stays.
 func TestLivingLeaderIsNotReplaced(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	var firewall atomic.Bool
 	inBubble(t, func(id string, c *Config) {

@@ -26,6 +26,7 @@ func (s syncingLog) StoreLogs(logs []*raft.Log) error {
 
 // Writers that come back quickly get into the same entry, although they do not begin together.
 func TestBusyWritersShareAnEntry(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBubble(t, func(_ string, c *Config) {
 		c.WrapLogStore = func(raft.LogStore) raft.LogStore { return syncingLog{raft.NewInmemStore()} }

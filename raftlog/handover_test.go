@@ -15,6 +15,7 @@ import (
 // get appends that cannot be repeated safely. Each append is either done or certainly not written. So a client that
 // tries only once gets no 504.
 func TestPlannedStopLeavesNothingUnknown(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		for round := range tier.Pick(2, 12) {

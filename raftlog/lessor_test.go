@@ -430,6 +430,7 @@ func TestTakeoverAndStealFence(t *testing.T) {
 // A renewal makes an expired lease live again. If a renewal asks for a longer time than the log says, the next leader
 // knows it.
 func TestRenewalsThatAreWritten(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1000, 5000)
@@ -498,6 +499,7 @@ func TestRefusedRenewals(t *testing.T) {
 
 // The holder learns of a cancel. If it does not react, the cluster ends the run, even if the host continues to write.
 func TestCancelIsSeenAndEnforced(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 0)
@@ -537,6 +539,7 @@ func TestCancelWithoutALiveLeaseEndsAtOnce(t *testing.T) {
 
 // A run that cannot be read does not stop others from ending.
 func TestUnreadableRunBlocksNoOther(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		bad := event.RunID("bad")

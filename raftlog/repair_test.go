@@ -13,6 +13,7 @@ import (
 
 	"github.com/runlog/runlog/fsm/stored"
 	"github.com/runlog/runlog/internal/durable"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/damage"
 	"github.com/runlog/runlog/raftlog/datadir"
 	"github.com/runlog/runlog/raftlog/logstore"
@@ -105,6 +106,7 @@ func TestRepairStateFromTheLog(t *testing.T) {
 // Another node is also down, so there is no majority. The state is still replaced, and the node returns with it. The
 // log is not replaced, because entries that this node has acknowledged may exist only on the node that is down.
 func TestRepairWithoutAQuorum(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	inBubble(t, compacting, func(t *testing.T, c *cluster) {
 		c.proposeBig(t, 0, 0, 200)

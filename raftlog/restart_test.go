@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/raftlog/logstore"
 	"github.com/runlog/runlog/raftlog/snapshot"
 )
@@ -135,6 +136,7 @@ func (c compactedLog) IsMonotonic() bool {
 // A follower was away for too long, and the log does not have its next entry any more. It gets the state and keeps
 // it.
 func TestSnapshotInstall(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	bothStores(t, func(t *testing.T, store string) {
 		inBubble(t, func(_ string, c *Config) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/diskspace"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestShortOfSpace(t *testing.T) {
@@ -51,6 +52,7 @@ func (d disks) adjust(id string, c *Config) {
 // TestLowDisksRefuseAppends: while no majority has enough space, every node rejects commands that make the log grow.
 // It accepts commands that end or delete something. Appends are accepted again when there is enough space.
 func TestLowDisksRefuseAppends(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	d := newDisks()
 	inBubble(t, d.adjust, func(t *testing.T, c *cluster) {
@@ -88,6 +90,7 @@ func TestLowDisksRefuseAppends(t *testing.T) {
 
 // TestLowLeaderHandsOver: a leader with a low disk transfers leadership only to a member that has enough space.
 func TestLowLeaderHandsOver(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	d := newDisks()
 	inBubble(t, d.adjust, func(t *testing.T, c *cluster) {

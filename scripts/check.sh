@@ -47,7 +47,8 @@ lint_go() { # folder
 
 # test_go passes for a package that has only tests of the second tier.
 test_go() { # folder
-  [ -z "$(go list -C "$1" -e -f '{{if or .TestGoFiles .XTestGoFiles}}yes{{end}}')" ] || go test -C "$1" -vet=off .
+  [ -z "$(go list -C "$1" -tags check -e -f '{{if or .TestGoFiles .XTestGoFiles}}yes{{end}}')" ] ||
+    go test -C "$1" -tags check -vet=off .
 }
 
 lint_suite() { # a suite of conformance/run

@@ -43,6 +43,7 @@ func (c *cluster) endedRun(text string) event.SID {
 }
 
 func TestPacksAndTables(t *testing.T) {
+	tier.Long(t)
 	withCluster(t, func(t *testing.T, c *cluster) {
 		const text = "the text of an archived run"
 		pack := c.pack(c.endedRun(text))
@@ -156,6 +157,7 @@ func TestReplayNamesLostPacks(t *testing.T) {
 }
 
 func TestPackIsRewrittenDuringVerify(t *testing.T) {
+	tier.Long(t)
 	withCluster(t, func(t *testing.T, c *cluster) {
 		run := c.endedRun("text")
 		old := c.pack(run)

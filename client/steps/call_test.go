@@ -31,6 +31,7 @@ func state(ctx context.Context) (int, error) {
 func childWith(state int) steps.Child { return steps.Child{Input: map[string]int{"state": state}} }
 
 func TestManyCallsOnASmallHost(t *testing.T) {
+	tier.Long(t)
 	const children = 60
 	onStage(t, func(s *stage) {
 		var requests, working atomic.Int64
@@ -72,6 +73,7 @@ func TestManyCallsOnASmallHost(t *testing.T) {
 
 // Each run keeps its host, because it calls inside a step. All runs need the same place of the host and of a limit.
 func TestNestedCallsShareOnePlace(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		limit := &event.Limit{Key: "k", Max: 1}
 		s.create("r", client.NewRun{Limit: limit})

@@ -14,10 +14,12 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // The first host stored the end of a sleep of 3 s on a clock that was wrong.
 func TestSleepOfAHostWithAWrongClockKeepsItsLength(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		for _, wrong := range []time.Duration{-time.Hour, time.Hour} {
 			s.run = event.RunID(wrong.String())

@@ -88,6 +88,7 @@ func TestProgramsThatReadCutOff(t *testing.T) {
 }
 
 func TestOnlyASecondAnswerWaitsForANewNode(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		upgrade := time.Now().Add(15 * time.Second)
 		s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {

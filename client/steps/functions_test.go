@@ -14,6 +14,7 @@ import (
 )
 
 func TestCancelWaitsWhileTheRunCannotBeRead(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		other, hasEnded := s.cluster.Client(client.Config{}), make(chan bool, 1)
 		s.host(client.ErrCancelRequested, func(ctx context.Context) error {

@@ -12,11 +12,13 @@ import (
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // conformance/steps has the rules for a cluster that takes runs back.
 
 func TestDivergedRunFailsAtOnceOnAnOldCluster(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.handle("/v1/access", func(*http.Request, sender) (*http.Response, error) {
 			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"open":true,"level":10}`))}, nil

@@ -11,11 +11,13 @@ import (
 
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // conformance/steps has the rules that all languages share. These tests need virtual time, or are only about Go.
 
 func TestTimeWithoutAHostDoesNotCountForTheLimit(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.host(event.ErrFenced, func(ctx context.Context) error {
 			must(steps.Do(ctx, "a", returning(1, nil)))
@@ -43,6 +45,7 @@ func TestTimeWithoutAHostDoesNotCountForTheLimit(t *testing.T) {
 }
 
 func TestAnotherWinnerOfASelectHasNoEffect(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		var booked []string
 		agent := func(ctx context.Context, slow string) error {

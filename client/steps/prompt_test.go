@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // examples/go-chat tests prompts with the SDKs of providers.
@@ -32,6 +33,7 @@ func (s *stage) turn(run event.RunID, text string, agent func(context.Context) e
 }
 
 func TestEachHostGetsTheSamePrompt(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.ask()
 		s.start("pays", approval).Close()

@@ -16,9 +16,11 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestStartRecords(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		// stored runs a step, and reports whether its start record was sent before its function was called.
 		stored := func(ctx context.Context, options ...steps.Option) bool {

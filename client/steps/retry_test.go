@@ -10,6 +10,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 type rateLimit time.Duration
@@ -18,6 +19,7 @@ func (rateLimit) Error() string               { return "rate limit" }
 func (r rateLimit) RetryAfter() time.Duration { return time.Duration(r) }
 
 func TestRetryOfATool(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.create("r", client.NewRun{})
 		var began []time.Time
@@ -53,6 +55,7 @@ func TestRetryOfATool(t *testing.T) {
 
 // The same happens on one host, and if the run moves between the attempts.
 func TestRetryRepeatsOnlyFailedInnerSteps(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		for _, delay := range []time.Duration{time.Millisecond, 6 * time.Second} {
 			s.run = event.RunID(delay.String())

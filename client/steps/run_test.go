@@ -13,6 +13,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func TestRunEndsAfterItsSteps(t *testing.T) {
@@ -91,6 +92,7 @@ func TestTakeoversAreCountedAndReleasesAreNot(t *testing.T) {
 }
 
 func TestLostAnswersWriteNothingTwice(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		var deafUntil time.Time // longer than the retries of one call
 		s.intercept.Store(new(func(r *http.Request, send sender) (*http.Response, error) {

@@ -101,6 +101,7 @@ func doNothing(context.Context, event.Run) error { return nil }
 
 // The backlog lasts longer than the takeover window of its runs.
 func TestServeKeepsItsConcurrencyAndItsName(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.create("unnamed", client.NewRun{})
 		s.create("other", client.NewRun{Agent: "billing"})
@@ -171,6 +172,7 @@ func TestIdleCountsFromTheLastRun(t *testing.T) {
 }
 
 func TestDrain(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		drain, began := make(chan struct{}), make(chan string, 100)
 		step := func(ctx context.Context, name string, inner func(context.Context) error) error {
@@ -372,6 +374,7 @@ func TestServeWaitsForAnUpgradeButNotForAPermission(t *testing.T) {
 }
 
 func TestOldNodeGetsNoMemberThatItWouldIgnore(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.handle("", func(r *http.Request, _ sender) (*http.Response, error) {
 			if r.URL.Path != "/v1/access" {

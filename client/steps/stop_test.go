@@ -17,6 +17,7 @@ import (
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // The time in these tests is virtual, so the load of the machine does not count.
@@ -105,6 +106,7 @@ func (s *stage) hangers() map[event.RunID]func(context.Context) error {
 }
 
 func TestHangingAgentKeepsNoPlaceAfterACancel(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		agents, ends := s.hangers(), make(chan error, 1)
 		v := s.serve(steps.Host{Concurrency: 1, OnEnd: func(_ event.Run, err error) { ends <- err }}, func(ctx context.Context, run event.Run) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // hanging is the function of a step that says something, and ignores its context until the test ends.
@@ -41,6 +42,7 @@ func (s *stage) twice(agent func(context.Context)) {
 }
 
 func TestTimeoutLimitsEachAttempt(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		var asked []string
 		causes := make(chan error, 1)
@@ -84,6 +86,7 @@ func TestTimeoutInterruptsAStepThatMustNotRepeat(t *testing.T) {
 
 // The same happens on one host, and if the run moves between the attempts.
 func TestTimeoutCutsOffInnerSteps(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		for _, delay := range []time.Duration{time.Millisecond, 8 * time.Second} {
 			s.run = event.RunID(delay.String())
@@ -198,6 +201,7 @@ func TestRunThatTimesOutKeepsNoPlaceAndCanBeRetried(t *testing.T) {
 }
 
 func TestOldClusterIsNamed(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.handle("/v1/access", func(*http.Request, sender) (*http.Response, error) {
 			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"open":true,"level":9}`))}, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/runlog/runlog/client/steps"
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 func (s *stage) wantWait(id event.RunID, want event.WaitReason) event.Wait {
@@ -43,6 +44,7 @@ func say(ctx context.Context, text string) error {
 }
 
 func TestSleepingRunLeavesItsHost(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		s.create("r", client.NewRun{})
 		ends, earliest := make(chan error, 10), time.Now().Add(9*time.Second)
@@ -119,6 +121,7 @@ func TestHostKeepsARunThatCannotMove(t *testing.T) {
 }
 
 func TestInboxTakesMessages(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		queue := client.NewRun{ThreadID: "t", OnBusy: "enqueue"}
 		for _, id := range []event.RunID{"r", "cancelled", "early"} {
@@ -184,6 +187,7 @@ func TestLostAnswerOfAReleaseIsNoTakeover(t *testing.T) {
 
 // The second sleep lets a third host replay the race after the time of its loser.
 func TestLoserOfARaceLosesOnEachHost(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(s *stage) {
 		queue, winners := client.NewRun{ThreadID: "t", OnBusy: "enqueue"}, make(chan string, 10)
 		s.create("r", queue)

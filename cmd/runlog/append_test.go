@@ -11,6 +11,7 @@ import (
 	"github.com/runlog/runlog/client"
 	"github.com/runlog/runlog/cmd/runlog/internal/cli"
 	"github.com/runlog/runlog/internal/freeport"
+	"github.com/runlog/runlog/internal/test/tier"
 	"github.com/runlog/runlog/server"
 )
 
@@ -42,6 +43,7 @@ const customEvent = `{"type":"CUSTOM","name":"a","value":1}` + "\n"
 
 // TestAppendContinues: the producer that an error names continues the same file, and writes nothing twice.
 func TestAppendContinues(t *testing.T) {
+	tier.Long(t)
 	url, _ := startNode(t)
 	file, start := filepath.Join(t.TempDir(), "events"), `{"type":"RUN_STARTED"}`+"\n"+customEvent
 	check(t, os.WriteFile(file, []byte(start+`{"type":"TEXT_MESSAGE_END","messageId":"none"}`), 0o600))

@@ -15,6 +15,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/runlog/runlog/internal/test/await"
+	"github.com/runlog/runlog/internal/test/tier"
 )
 
 // temporary is a temporary node. parent is the shell that has started it.
@@ -67,6 +68,7 @@ func (n *temporary) want(answer gjson.Result, pairs ...string) {
 }
 
 func TestSkipEndsWaitsButNoLeases(t *testing.T) {
+	tier.Long(t)
 	n := startTemporary(t)
 	hour := time.Hour.Milliseconds()
 	for id, members := range map[string]string{
@@ -88,6 +90,7 @@ func TestSkipEndsWaitsButNoLeases(t *testing.T) {
 }
 
 func TestSkipWaitsUntilAHostHasStoredItsWait(t *testing.T) {
+	tier.Long(t)
 	n := startTemporary(t)
 	n.send("POST", "/v1/runs", `{"runId":"a","threadId":"t","input":{}}`)
 	began := n.send("POST", "/v1/claims", `{"holder":"h","leaseMs":300000}`).Get("now").Int()
@@ -111,6 +114,7 @@ func TestSkipWaitsUntilAHostHasStoredItsWait(t *testing.T) {
 }
 
 func TestSkipMakesSchedulesDue(t *testing.T) {
+	tier.Long(t)
 	n := startTemporary(t)
 	n.want(n.send("PUT", "/v1/schedules/daily", `{"cron":"@every 24h","agent":"report","input":{}}`), "next.#", "3")
 	for _, runs := range []string{"0", "1"} {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/runlog/runlog/event"
 	"github.com/runlog/runlog/host/jsonrpc"
+	"github.com/runlog/runlog/internal/test/tier"
 	"pgregory.net/rapid"
 )
 
@@ -251,6 +252,7 @@ func TestError(t *testing.T) {
 }
 
 func TestFit(t *testing.T) {
+	tier.Long(t)
 	long := make([]byte, event.MaxBatchBytes)
 	for i := range long {
 		long[i] = "ab\n"[i%3]

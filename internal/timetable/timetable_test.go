@@ -54,6 +54,7 @@ func TestTimes(t *testing.T) {
 
 // Some zones change their clocks at midnight, or by half an hour.
 func TestDailyTimeComesOnceEachDay(t *testing.T) {
+	tier.Long(t)
 	for _, zone := range []string{"Europe/Berlin", "America/New_York", "America/Santiago", "America/Havana", "Australia/Lord_Howe", "Africa/Cairo"} {
 		location, err := loadZone(zone)
 		if err != nil {
