@@ -25,7 +25,7 @@ quickstart: ## start three nodes, stream a recorded run, kill the leader, and ch
 flags: # for .ci/run
 	@echo "$(QUICK)"
 
-check: ## linters and short tests for what has changed (BASE=main)
+check: ## linters and tests for what has changed (BASE=main)
 	@scripts/check.sh $(BASE)
 
 test: ## the first tier: the quick tests
@@ -79,9 +79,9 @@ lint: ## vet, staticcheck, gofmt
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }
 
 cover: ## test coverage by package. For the packages in fsm, the tests of all of them count
-	go test -tags check -run . -cover $$(go list ./... | grep -Ev '/fsm(/|$$)')
+	go test -tags check -cover $$(go list ./... | grep -Ev '/fsm(/|$$)')
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
-		go test -tags check -run . -coverpkg ./fsm/... ./fsm/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
+		go test -tags check -coverpkg ./fsm/... ./fsm/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
 
 cluster: ## three nodes on this machine, until Ctrl-C
 	go run $(QUICK) $(TOOLS) ./cmd/runlog dev

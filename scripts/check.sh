@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the linters and short tests for the files that have changed. .ci/run runs all checks.
+# Runs the linters and the tests for the files that have changed. .ci/run runs all checks.
 #
 #   scripts/check.sh           what differs from main, with the files that are not committed
 #   scripts/check.sh HEAD~3    what differs from another commit

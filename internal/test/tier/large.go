@@ -15,8 +15,8 @@ func Large(t testing.TB) {
 	}
 }
 
-// Long puts a test into the second tier because of its time. It also runs if the flag -run selects it, and with the race
-// detector. The call must be the first line of the test, where scripts/tagged-tests.sh finds it.
+// Long puts a test into the second tier because of its time. It also runs if the flag -run selects it, in make check, and
+// with the race detector. The call must be the first line of the test, where scripts/tagged-tests.sh finds it.
 func Long(t testing.TB) {
 	t.Helper()
 	if onlyFirst && flag.Lookup("test.run").Value.String() == "" {

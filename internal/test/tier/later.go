@@ -1,4 +1,4 @@
-//go:build e2e || race || soak
+//go:build e2e || race || soak || check
 
 package tier
 
